@@ -134,6 +134,7 @@ func TestClosedClusterSendsPubSubAway(t *testing.T) {
 		}
 		for command, want := range map[string]bool{
 			"SUBSCRIBE news": true, "PSUBSCRIBE *": true, "SSUBSCRIBE news": true, "PUBLISH news 1": true, "GET k": false,
+			"UNWATCH": true, "WATCH k": false,
 		} {
 			if got := gone(talk(t, n, n.bound, command)); got != want {
 				t.Errorf("disconnected after %s: %v", command, got)

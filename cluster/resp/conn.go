@@ -34,7 +34,6 @@ type conn struct {
 	described   *Replica             // REPLCONF
 	copying     atomic.Bool          // PSYNC
 	closing     bool                 // the connection ends after this round
-	published   bool                 // PUBLISH; dismissMisled clears it
 	until       time.Time            // when the client of a closing server must have sent its command
 	killed      atomic.Bool          // CLIENT KILL
 	dismissed   atomic.Bool          // see Server.Dismiss

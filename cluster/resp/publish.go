@@ -12,7 +12,7 @@ func publish(sharded bool) func(c *conn, args [][]byte) (problem string) {
 		if problem := c.session.mayUseChannels(); problem != "" {
 			return problem
 		}
-		c.published = true
+		c.session.needsMaster = true
 		m := command.Publication{Sharded: sharded, Channel: args[1], Message: args[2]}
 		if len(c.replies.queue) == 0 {
 			c.replies.integer(c.srv.publish(c.session.mu.home, &m))

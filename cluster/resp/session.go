@@ -36,6 +36,9 @@ type session struct {
 	loginFailed  func(ns *Namespace, user string)
 	changesUsers atomic.Bool // ACL SETUSER or ACL DELUSER is running
 
+	// needsMaster says that this round had a command that is of no use in a standby; dismissMisled clears it.
+	needsMaster bool
+
 	identified bool        // refusal is known
 	hasToken   bool        // the client gave the operator's token
 	confined   atomic.Bool // refusal isn't ""; for other goroutines

@@ -124,10 +124,10 @@ func (c *conn) misled() bool {
 // is behind, or a load balancer, may have sent it here after Dismiss, and some clients move only on a
 // disconnection. Subscribers send nothing, so Server.sweep looks for them.
 func (c *conn) dismissMisled() {
-	if (c.meter.readOnly || c.published) && c.session.follows() && c.misled() {
+	if (c.meter.readOnly || c.session.needsMaster) && c.session.follows() && c.misled() {
 		c.dismissed.Store(true)
 	}
-	c.meter.readOnly, c.published = false, false
+	c.meter.readOnly, c.session.needsMaster = false, false
 }
 
 // Admits reports whether a client of another port may log in to a namespace. user is "" for the namespace's

@@ -89,7 +89,10 @@ func (tx *transaction) discard(r *command.Reply) {
 	r.OK()
 }
 
+// unwatch answers UNWATCH. After a refused transaction, redis-py's asyncio client opens a new connection for it,
+// to the same address. It would keep that one, and never ask Sentinel again.
 func (tx *transaction) unwatch(r *command.Reply) {
+	tx.session.needsMaster = tx.session.needsMaster || len(tx.watches.keys) == 0
 	tx.watches.clear(tx.session.srv)
 	r.OK()
 }
