@@ -275,7 +275,7 @@ func TestDecodeRefuses(t *testing.T) {
 		says string
 	}{
 		{"another format", append([]byte{200}, ok[1:]...), ErrFormat, "unknown event format 200"},
-		{"written in a later format", Append(nil, &Event{Format: SwitchFormat + 1, Time: 1}), ErrFormat, "upgrade this one"},
+		{"written in a later format", Append(nil, &Event{Format: GrowthFormat + 1, Time: 1}), ErrFormat, "upgrade this one"},
 		{"cut short", ok[:len(ok)-1], ErrCorrupt, "a field of"},
 		{"length beyond the data", []byte{Format, byte(tagMutation), 0xFF, 0xFF, 0xFF, 0xFF, 0x0F}, ErrCorrupt, "4294967295 bytes where 0 are left"},
 		{"time cut short", []byte{Format, byte(tagTime), 1, 2}, ErrCorrupt, "a time is cut short"},

@@ -15,7 +15,7 @@ func Decode(data []byte, ev *Event) error {
 		ev.reset()
 		return nil
 	}
-	if data[0] < firstFormat || data[0] > SwitchFormat {
+	if data[0] < firstFormat || data[0] > GrowthFormat {
 		return formatError(data[0])
 	}
 	// Versions may be relative to the event's time. Append writes the time first. A message with

@@ -390,6 +390,9 @@ const (
 	// OwnSwitch is a namespace's record of its role among clusters, or a partition's mark of that record.
 	// cluster/store (switch.go) draws both. The entry needs SwitchFormat.
 	OwnSwitch OwnKind = 24
+	// OwnSeal stops a partition while its namespace grows. cluster/store (seal.go) draws its Value. The entry needs
+	// GrowthFormat.
+	OwnSeal OwnKind = 25
 )
 
 // OwnChange puts (or, with an empty Value, removes) one of the partition's own rows.

@@ -44,9 +44,12 @@ const RestoredFormat = IndexOptionsFormat
 // ImportFormat is the format of entries that change the mark of an import. Only replicas have to know it, too.
 const ImportFormat = 9
 
-// SwitchFormat is the format of entries with an OwnSwitch change, and the newest that Decode reads. Only
-// replicas have to know it, too.
+// SwitchFormat is the format of entries with an OwnSwitch change. Only replicas have to know it, too.
 const SwitchFormat = 10
+
+// GrowthFormat is the format of entries with an OwnSeal change, and the newest that Decode reads. Only replicas have
+// to know it, too.
+const GrowthFormat = 11
 
 // Format returns the format from which on events may have keys of this type.
 func (t Type) Format() byte {
@@ -229,5 +232,5 @@ func elementMarks(m *Mutation, e *Element) uint64 {
 }
 
 func formatError(got byte) error {
-	return fmt.Errorf("event: decode: %w %d: this build reads format %d; a newer build wrote it, upgrade this one", ErrFormat, got, SwitchFormat)
+	return fmt.Errorf("event: decode: %w %d: this build reads format %d; a newer build wrote it, upgrade this one", ErrFormat, got, GrowthFormat)
 }

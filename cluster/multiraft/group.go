@@ -31,6 +31,9 @@ type GroupConfig struct {
 	// group. A replica that has voted or followed before ignores it, unless it is alone, because it
 	// may have promised a leader not to campaign (lease.go).
 	Campaign bool
+	// Start is Applied if the state machine is at the index where all replicas of the group begin, and that isn't
+	// the usual one. Clients wait for such a group, so Campaign is repeated until another replica has answered.
+	Start uint64
 	// NeverVotes reports whether a replica only learns for ever. nil means that none does. What
 	// such a replica knows or lacks never matters to the others.
 	NeverVotes func(replica uint64) bool
@@ -184,7 +187,7 @@ func (g *Group) alignLog() error {
 	case g.cfg.Applied+1 < first:
 		return fmt.Errorf("multiraft: group %d: %w: it holds %d-%d, and the log continues with %d",
 			g.cfg.ID, ErrStateLost, g.cfg.AppliedTerm, g.cfg.Applied, first)
-	case g.cfg.Applied > firstIndex && raft.IsEmptyHardState(hard):
+	case g.cfg.Applied > max(firstIndex, g.cfg.Start) && raft.IsEmptyHardState(hard):
 		return fmt.Errorf("multiraft: group %d: %w: its state holds %d-%d, and the node's log has nothing of the group",
 			g.cfg.ID, ErrLogLost, g.cfg.AppliedTerm, g.cfg.Applied)
 	}

@@ -3,6 +3,7 @@ package partition
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -42,6 +43,7 @@ type applier struct {
 	watches   watches          // callers that wait for the state at an exact index
 	cleaning  pacer
 	building  pacer
+	copies    copies
 
 	compaction compaction
 
@@ -59,6 +61,7 @@ type applier struct {
 	late           atomic.Bool // the store isn't open yet (replica_lazy_open.go)
 	needed         chan struct{}
 	readers        stateReaders
+	start          startState
 	demand         demand
 	warmer         warmer
 	calls          storeCalls
@@ -205,6 +208,11 @@ func (a *applier) markBase() error {
 // use opens the store in an engine.
 func (a *applier) use(e engine.Engine) error {
 	id := store.Identity{Cluster: a.opts.Cluster, Namespace: a.opts.Namespace, Partition: a.opts.Partition}
+	if f := a.opts.Founding; f != nil {
+		if err := store.Found(e, id, &f.Founding); err != nil {
+			return err
+		}
+	}
 	s, err := store.Open(e, id, a.opts.Cache)
 	if err != nil {
 		return err
@@ -242,9 +250,7 @@ func (a *applier) replace(next func() (engine.Engine, error)) error {
 	a.compaction.interrupt()
 	a.state.Lock()
 	defer a.state.Unlock()
-	a.readers.end()
-	a.store.DropRankings()
-	if err := a.state.engine.Close(); err != nil {
+	if err := errors.Join(a.release(), a.state.engine.Close()); err != nil {
 		return err
 	}
 	e, err := next()
@@ -257,6 +263,14 @@ func (a *applier) replace(next func() (engine.Engine, error)) error {
 	return nil
 }
 
+// release ends everything that depends on the store. The caller holds the state lock.
+func (a *applier) release() error {
+	a.readers.end()
+	a.start.drop(0)
+	a.store.DropRankings()
+	return a.endCopies()
+}
+
 // close closes the store, after all its readers and the replica's goroutine have ended. It flushes the
 // store if the next start would have to replay much.
 func (a *applier) close() error {
@@ -267,11 +281,9 @@ func (a *applier) close() error {
 	if a.store == nil { // it was never opened
 		return nil
 	}
-	a.readers.end()
-	a.store.DropRankings()
-	var err error
-	if a.unflushed > replayBytes {
-		err = a.flush()
+	err := a.release()
+	if a.unflushed > replayBytes && a.store.State().Seal == 0 { // clients wait for a sealed one's successors
+		err = errors.Join(err, a.flush())
 	}
 	if cerr := a.state.engine.Close(); err == nil {
 		err = cerr

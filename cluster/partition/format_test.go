@@ -31,7 +31,7 @@ func TestReplicasRefuseALaterFormat(t *testing.T) {
 		c.equal()
 		for _, m := range c.members {
 			settings := *m.replica.settings.Load()
-			settings.EventFormat = event.SwitchFormat + 1
+			settings.EventFormat = event.GrowthFormat + 1
 			m.replica.Configure(settings)
 		}
 		testkit.Eventually(t, "both followers have stopped", func() bool {

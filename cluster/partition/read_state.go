@@ -25,6 +25,8 @@ type StateReader struct {
 	rows *store.RowReader // nil once closed
 	lost bool             // the replica closed it
 	next func() ([]event.Mutation, error)
+	// release gives snap back.
+	release func()
 }
 
 var errStateClosed = errors.New("partition: the reader of the state is closed")
@@ -98,11 +100,15 @@ func openRows(snap *store.Snapshot, cut store.Partitioning, afterKey []byte, ful
 		return nil, err
 	}
 	s := &StateReader{state: rows.State(), reach: reach, gaps: gaps, snap: snap, rows: rows, next: rows.Next}
+	s.release = snap.Close
 	if full {
 		s.next = intake.NewMarkedRows(snap, rows, afterKey).Next
 	}
 	return s, nil
 }
+
+// Partitions returns the count in the namespace that the state belongs to.
+func (s *StateReader) Partitions() uint32 { return s.applier.opts.Cut.Partitions }
 
 // State returns the state row of the state that is read.
 func (s *StateReader) State() store.State { return s.state }
@@ -199,6 +205,6 @@ func (s *StateReader) close(lost bool) {
 	}
 	s.lost = lost
 	s.rows.Close()
-	s.snap.Close()
+	s.release()
 	s.rows, s.snap, s.next = nil, nil, nil
 }

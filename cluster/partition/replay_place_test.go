@@ -251,7 +251,7 @@ func TestSenders(t *testing.T) {
 			}
 		})
 		b.unchanged("refused", func() {
-			_, err := r.OpenSender(t.Context(), id, 8, meta.HashMurmur3, intake.Life{})
+			_, err := r.OpenSender(t.Context(), id, 6, meta.HashMurmur3, intake.Life{})
 			refused(t, "with other partitions", err, intake.RefusedState)
 			_, err = r.AdoptSender(t.Context(), id, 4, meta.HashCRC16, intake.Life{}, event.Position{Term: 1, Index: 1}, 1)
 			refused(t, "with another hash", err, intake.RefusedState)

@@ -78,6 +78,7 @@ func newReplica(opts Options) *Replica {
 	a, f, p := &r.applier, &r.flights, &r.proposer
 	*a = applier{
 		wiring: w, logOnly: opts.LogOnly(opts.Replica), done: make(chan struct{}), needed: make(chan struct{}, 1),
+		copies: copies{using: make(chan struct{}, 1)},
 	}
 	*p = proposer{wiring: w, applier: a, flights: f}
 	r.evaluator = newEvaluator(p)
@@ -106,6 +107,7 @@ func Open(opts Options) (*Replica, error) {
 	}
 	if err := r.join(&state); err != nil {
 		if r.store != nil {
+			r.start.drop(0)
 			err = closeAfter(err, r.state.engine)
 		}
 		return nil, fmt.Errorf("partition %s: %w", r.name, err)
@@ -119,15 +121,18 @@ func (r *Replica) join(state *store.State) error {
 	if err := conf.Unmarshal(state.ConfState); err != nil {
 		return fmt.Errorf("configuration in the store: %w", err)
 	}
-	fresh := state.Applied == base
-	r.returning = returning{maybe: r.opts.StartClosed, settled: state.Applied.Term}
+	fresh, down, start := state.Applied == base, r.opts.StartClosed, uint64(0)
+	if f := r.opts.Founding; f != nil && state.Applied == f.Start {
+		fresh, down, start = true, down && !f.Unbroken, f.Start.Index
+	}
+	r.returning = returning{maybe: down, settled: state.Applied.Term}
 	r.flushed.Store(state.Applied.Index) // the state found at a start is durable
 	r.applied.Store(state.Applied.Index)
 	group, err := r.opts.Node.Add(multiraft.GroupConfig{
 		ID: r.opts.Group, Replica: r.opts.Replica, Nodes: r.opts.Members,
 		Applied: state.Applied.Index, AppliedTerm: state.Applied.Term, ConfState: conf, NeverVotes: r.opts.LogOnly,
 		Machine: r, Campaign: fresh && r.opts.Preferred || slices.Equal(conf.Voters, []uint64{r.opts.Replica}), Unsynced: r.opts.Unsynced,
-		Recovery: r.recovery(), OnDiverged: func(reason error) { r.NoteDamage(reason) },
+		Start: start, Recovery: r.recovery(), OnDiverged: func(reason error) { r.NoteDamage(reason) },
 	})
 	if err != nil {
 		return err
@@ -171,6 +176,9 @@ func (a *applier) begin() (state store.State, err error) {
 	if err := finishInstall(a.opts.Dir); err != nil {
 		return state, err
 	}
+	if err := a.adoptCopy(); err != nil {
+		return state, err
+	}
 	if state, ok := a.mayOpenLate(); ok {
 		a.late.Store(true)
 		a.state.Lock() // openLate unlocks it
@@ -185,6 +193,7 @@ func (a *applier) begin() (state store.State, err error) {
 		}
 	}
 	state = a.store.State()
+	a.keepStart()
 	a.notePosition(&state)
 	return state, nil
 }

@@ -51,6 +51,8 @@ func (r *Replica) run() {
 			r.cleaning.woken()
 		case <-r.building.wake():
 			r.building.woken()
+		case <-r.copies.pace.wake():
+			r.copies.pace.woken()
 		case <-r.expirer.wake():
 			r.expirer.woken()
 		case <-waits.C:
@@ -96,7 +98,7 @@ func (r *Replica) handle(work *arrivals, tick bool) error {
 	for _, l := range work.leadership {
 		r.noteLeadership(l)
 	}
-	if r.Retired() && r.servingNow() {
+	if (r.Retired() || r.store.State().Seal != 0) && r.servingNow() {
 		r.stopServing()
 	}
 	r.noteContact(r.hasContact())
@@ -126,6 +128,7 @@ func (r *Replica) handle(work *arrivals, tick bool) error {
 	if err := r.buildIndexes(); err != nil {
 		return err
 	}
+	r.copyRows()
 	return r.cleanUp()
 }
 
@@ -150,6 +153,7 @@ func (r *Replica) tick() error {
 	r.tendRankings(now)
 	r.tendCache(now)
 	r.activity.top.Age(now)
+	r.start.drop(keepStartFor)
 	r.snapshots.tidy(now)
 	r.snapshots.tidyRest(now)
 	return r.retainer.retain(now)

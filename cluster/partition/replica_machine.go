@@ -81,7 +81,9 @@ func (r *Replica) noteLeadership(l multiraft.Leadership) {
 func (r *Replica) stopServing() {
 	r.serving.Store(0)
 	r.dropOpen()
+	watched := r.evaluator.memo.absent.numbers // after a seal, the same term may serve again
 	r.evaluator.memo = newMemo()
+	r.evaluator.memo.absent.numbers = watched
 	r.lead.resign()
 }
 
@@ -94,7 +96,8 @@ func (r *Replica) dropOpen() {
 
 // startServing begins to evaluate and read as leader. It waits until an entry of the leader's own
 // term is applied, because then all entries that earlier leaders committed are applied, too. It
-// also waits until the node has compared its clock, and until the partition's history has an id.
+// also waits until the node has compared its clock, until the partition's history has an id, and
+// while the partition is sealed.
 func (r *Replica) startServing() {
 	l := r.leadership
 	if !l.Leading || r.serving.Load() == l.Term || r.Retired() {
@@ -107,6 +110,10 @@ func (r *Replica) startServing() {
 	r.proposer.beginTerm(l.Term, &state)
 	if state.History == 0 {
 		r.lead.beginHistory(state)
+		return
+	}
+	if state.Seal != 0 {
+		r.unseal(state.Seal)
 		return
 	}
 	if err := r.readSettings(); err != nil {

@@ -35,6 +35,8 @@ type Options struct {
 	// exists: it waits for a snapshot from the leader, who adds it to the group.
 	Voters    []uint64
 	Preferred bool // this replica stands for election at once when the group is new
+	// Founding is set if the namespace has grown to its partitions. It goes before Voters.
+	Founding *Founding
 	// LogOnly reports whether a replica of the group, maybe this one, keeps only the log, without
 	// keys. It serves the feed, and never gets a vote. nil means that none does.
 	LogOnly func(replica uint64) bool

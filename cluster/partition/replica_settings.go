@@ -19,6 +19,8 @@ type Settings struct {
 	LocalDeletion bool
 	// Refusal is the error that answers every command of a client. "" lets commands run.
 	Refusal string
+	// Withdrawn is the number up to which attempts to grow will never be committed. The leader ends their seals.
+	Withdrawn uint64
 }
 
 // Configure replaces the settings. Replicas may get them at different times and still agree: the

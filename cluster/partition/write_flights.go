@@ -20,7 +20,7 @@ type flights struct {
 	keys       map[string]flightKey
 	barrier    bool // a barrier is among them
 	generation uint64
-	birth      *batch                  // brings the history's id
+	birth      *batch                  // brings the history's id, or ends a seal
 	groups     *batch                  // has the change of a consumer group of the feed
 	page       *batch                  // is a page of expired keys
 	moves      map[string]consumerMove // consumers whose new position isn't applied yet

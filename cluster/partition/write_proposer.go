@@ -49,7 +49,7 @@ func (p *proposer) beginBatch(now time.Time) *batch {
 	b.ev.Wall = p.clock.Wall(now.UnixMilli())
 	b.ev.Term, b.ev.Format = p.term, p.settings.Load().EventFormat
 	// These formats add nothing to events, and readers of the feed may not know them.
-	if event.Format < b.ev.Format && b.ev.Format <= event.SwitchFormat {
+	if event.Format < b.ev.Format && b.ev.Format <= event.GrowthFormat {
 		b.ev.Format = event.Format
 	}
 	p.clusters.AssignSelf(&b.Batch, p.applier.store.State().Clusters)

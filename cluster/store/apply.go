@@ -156,7 +156,7 @@ func (a *Apply) Commit() error {
 	a.s.moment.Add(1)
 	a.s.loading.Unlock()
 	a.s.epoch.Store(0)
-	if err := a.s.engine.Write(&a.batch); err != nil {
+	if err := a.s.write(&a.batch); err != nil {
 		a.err = fmt.Errorf("store: write %d entries up to %s to %s: %w", a.count, a.state.Applied, a.s.id, err)
 		return a.err
 	}

@@ -65,7 +65,7 @@ func (s *Store) Clean(limit int) (more bool, err error) {
 	c := cleaner{s: s, batch: &batch, left: max(limit, 1)}
 	finished, err := c.run()
 	if err == nil && batch.Count() > 0 {
-		err = s.engine.Write(&batch)
+		err = s.write(&batch)
 	}
 	if err != nil {
 		return false, fmt.Errorf("store: clean %s: %w", s.id, err)

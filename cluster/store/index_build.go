@@ -44,7 +44,7 @@ func (s *Store) BuildIndexes(limit int) error {
 	progress, err := b.run()
 	if err == nil {
 		x.putProgress(&b.batch, progress)
-		err = s.engine.Write(&b.batch)
+		err = s.write(&b.batch)
 	}
 	if err != nil {
 		return fmt.Errorf("store: build index %q of %s: %w", x.Name, s.id, err)

@@ -97,6 +97,8 @@ func (a *Apply) own(pos event.Position, ev *event.Event, o *event.OwnChange) (er
 		err = a.moveWatermark(pos, o)
 	case o.Kind == event.OwnHistory:
 		err = a.beginHistory(pos, o)
+	case o.Kind == event.OwnSeal:
+		err = a.seal(o)
 	case o.Kind == event.OwnRole:
 		if a.row, err = appendRoleRow(a.row[:0], pos, o); err == nil {
 			a.batch.Put(a.key, a.row)

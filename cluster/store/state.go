@@ -20,7 +20,7 @@ func (id Identity) String() string {
 }
 
 // State describes a store after one log entry. It holds the content of the state row, the cluster
-// rows, the watermark row and the history row. A State is immutable once it is returned: don't
+// rows, the watermark row, the history row and the seal. A State is immutable once it is returned: don't
 // write to its slices.
 type State struct {
 	// Applied is the position of the last entry that the rows contain; zero in an empty store.
@@ -52,6 +52,8 @@ type State struct {
 	Born    int64
 	// Indexed says that the partition has a secondary index.
 	Indexed bool
+	// Seal is the attempt to grow for which the partition has stopped serving, or 0.
+	Seal uint64
 }
 
 // maxClusters bounds cluster numbers, which index a slice.
@@ -163,6 +165,9 @@ func readState(r engine.Reader) (State, error) {
 		return s, err
 	}
 	if s.History, s.Born, err = readHistory(r); err != nil {
+		return s, err
+	}
+	if s.Seal, err = readSeal(r); err != nil {
 		return s, err
 	}
 	prefix := []byte{famOwn, ownCluster}

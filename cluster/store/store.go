@@ -39,6 +39,7 @@ type Store struct {
 	queue      cleanQueue
 	reclaiming tombstoneSweep
 	tallies    []*tally
+	split      *Split // nil unless the namespace grows
 	// soonest is at or before every row of the expiry index whose key exists. So Expired reads nothing
 	// while nothing has expired, and doesn't walk over the rows that were deleted before. soonestField is
 	// the same for fields.

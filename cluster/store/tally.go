@@ -139,6 +139,9 @@ func (s *Store) dropIdleTallies(now int64) {
 func (a *Apply) counted(key []byte, keys, expiring int64) {
 	a.state.Keys += keys
 	a.state.Expiring += expiring
+	if a.s.split != nil {
+		a.s.split.counted(key, keys, expiring)
+	}
 	for _, t := range a.s.tallies {
 		t.all += keys
 		if within(key, t.start, t.counted) {

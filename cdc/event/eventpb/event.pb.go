@@ -8,7 +8,8 @@
 // cluster switches to that at once, when all its nodes know it (meta.Namespace.EventFormat). Leaders write the field from then on.
 // Format 5 is only for entries that remove a page of expired keys (own kind 17). They have no mutations, so the feed never sends them.
 // The same holds for format 6, of entries that set the partition's wall clock back (own kind 18), for format 9, of those that
-// change the mark of an import (own kind 23), and for format 10, of those that change the record of a switch (own kind 24).
+// change the mark of an import (own kind 23), and for format 10, of those that change the record of a switch (own kind 24). Format 11 is
+// that of entries that seal a partition for a growth (own kind 25).
 //
 // The logged form holds no position, cluster id or partition. The reader of a log adds them.
 

@@ -245,10 +245,18 @@ func (r *Receiver) readConflictLog() error {
 	return cmp.Or(err, broken)
 }
 
-func countsOf(s *store.Store) (counts, error) {
+// countsOf reads the row of counts. After a growth that is missing until the log changes, so the rows are counted.
+func countsOf(s *store.Store) (c counts, err error) {
 	row, ok, err := s.OwnValue(nil, event.OwnConflict, []byte{rowCounts})
-	if err != nil || !ok {
-		return counts{}, err
+	switch {
+	case err != nil:
+		return c, err
+	case ok:
+		return readCounts(row)
 	}
-	return readCounts(row)
+	err = s.Own(event.OwnConflict, func(id, value []byte) bool {
+		c.note(id, 0, len(id)+len(value))
+		return true
+	})
+	return c, err
 }

@@ -119,6 +119,9 @@ func (r *Receiver) lookAtSender(ctx context.Context, id store.SenderID, partitio
 	if err := r.checkSender(id, partitions, hash); err != nil {
 		return p, false, r.senderError(id, err)
 	}
+	if err := r.followGrowth(ctx, id, store.Partitioning{Hash: hash, Partitions: partitions}); err != nil {
+		return p, false, r.senderError(id, err)
+	}
 	rowKey := senderRowKey(id)
 	err = r.core.Run(ctx, r.task(Reads, rowKey, func() (Ending, error) {
 		held := r.senders[rowKey]
@@ -249,6 +252,9 @@ func (all sources) needsSync(at *store.Sender, watermark int64) string {
 }
 
 func anotherHistory(at *store.Sender, life Life) string {
+	if life.inherits(at) {
+		return "the sender's namespace has grown"
+	}
 	return fmt.Sprintf("its position, %s, belongs to another history (%s) than the sender's (%s), which was "+
 		"rebuilt or restored: a full sync follows, which deletes nothing that the sender lost",
 		at.Reached, cmp.Or(at.History.String(), "before ids"), life.History)
@@ -261,6 +267,8 @@ func anotherHistory(at *store.Sender, life Life) string {
 func asOfHistory(at *store.Sender, life Life, own event.Gap) store.Sender {
 	to := *at
 	switch {
+	case life.inherits(at):
+		to = store.Sender{Partitions: at.Partitions, Hash: at.Hash, RecoveredUntil: at.RecoveredUntil, Stream: at.Stream, Gap: at.Gap}
 	case life.follows(at):
 		known := at.Time
 		if !at.Gap.Empty() {
