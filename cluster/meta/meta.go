@@ -167,6 +167,9 @@ type Namespace struct {
 	// Deletion is set while the namespace is deleted and can still be brought back.
 	Deletion Deletion    `json:"Deletion,omitzero"`
 	Backups  BackupWatch `json:"Backups,omitzero"`
+	// Growing is the order to multiply the partitions. Growths are those that have made the namespace, oldest first.
+	Growing Growing  `json:"Growing,omitzero"`
+	Growths []Growth `json:"Growths,omitempty"`
 	// Edits are the latest changes that commands wrote to the store directly (see edits.go).
 	Edits []Edit `json:"Edits,omitempty"`
 	// Version counts the changes of the settings. A store that was restored from a backup uses its values

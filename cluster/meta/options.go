@@ -34,8 +34,8 @@ type seconds int64
 
 // Options has the settings of a namespace. All commands and APIs take them from here.
 var Options = []Option{
-	{Name: "partition_num", Flag: "partitions", Usage: "`NUMBER` of partitions; it can't be changed later",
-		Fixed: "it decides which partition has a key, and partitions can't be split or merged", field: func(ns *Namespace) any { return &ns.Partitions }},
+	{Name: "partition_num", Flag: "partitions", Usage: "`NUMBER` of partitions; it can only be multiplied later",
+		Fixed: "it decides which partition has a key; placedriver ctl namespace grow multiplies it", field: func(ns *Namespace) any { return &ns.Partitions }},
 	{Name: "replicator", Flag: "replicas",
 		Usage: "`NUMBER` of replicas of each partition", field: func(ns *Namespace) any { return &ns.Replicas }},
 	{Name: "partition_hash", Flag: "partition-hash",
@@ -207,7 +207,7 @@ func validateFixed(stored, ns Namespace) error {
 	stored.Deletion, stored.EventFormat = ns.Deletion, max(stored.EventFormat, ns.EventFormat)
 	stored.Version, stored.Edits = max(stored.Version, ns.Version), ns.Edits
 	stored.Users, stored.Lock, stored.Stamps, stored.Forgotten = ns.Users, ns.Lock, ns.Stamps, ns.Forgotten
-	stored.LocalStamps, stored.Backups = ns.LocalStamps, ns.Backups
+	stored.LocalStamps, stored.Backups, stored.Growing = ns.LocalStamps, ns.Backups, ns.Growing
 	for i := range Options {
 		o := &Options[i]
 		if o.field == nil {

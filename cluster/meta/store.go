@@ -42,6 +42,9 @@ type Catalog interface {
 	// RestoreNamespace puts back a namespace that the store lost, with its MinGID, MagicCode and
 	// placements. ErrExists: the name is taken. ErrStale: another namespace has its raft groups.
 	RestoreNamespace(ctx context.Context, ns Namespace, placements []Placement) error
+	// ReplaceNamespaces replaces a namespace and its databases, or some of them, in one step. plan gets a view with
+	// at least these, and may run several times. See ValidateSuccessors for what is refused.
+	ReplaceNamespaces(ctx context.Context, name string, plan func(*View) ([]Successor, error)) error
 	// PurgeNamespace removes a deleted namespace for good, and leaves an order for the data nodes
 	// to delete their data of it (see Purge). ErrStale: see NewPurge. ErrNotFound: no namespace
 	// has the name.

@@ -14,7 +14,7 @@ import (
 const UserLogFormat = 9
 
 // NewestFormat is Node.EventFormat of this release.
-const NewestFormat = event.SwitchFormat
+const NewestFormat = event.GrowthFormat
 
 // UserChange is the state of one user after a change.
 type UserChange struct {

@@ -27,6 +27,15 @@ func (reach catalog) RestoreNamespace(ctx context.Context, ns meta.Namespace, p 
 	return c.RestoreNamespace(ctx, ns, p)
 }
 
+func (reach catalog) ReplaceNamespaces(ctx context.Context, name string,
+	plan func(*meta.View) ([]meta.Successor, error)) error {
+	c, err := reach()
+	if err != nil {
+		return err
+	}
+	return c.ReplaceNamespaces(ctx, name, plan)
+}
+
 func (reach catalog) PurgeNamespace(ctx context.Context, name string, now time.Time) error {
 	c, err := reach()
 	if err != nil {

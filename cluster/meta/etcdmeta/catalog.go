@@ -102,12 +102,16 @@ func (s catalog) CreateNamespace(ctx context.Context, ns meta.Namespace, placeme
 	if r, err := s.get(ctx, s.keys.meta(ns.Name)); err != nil || len(r.Kvs) > 0 {
 		return ns, orExists(ns.Name, err)
 	}
+	fits, err := s.sameHome(ctx, &ns)
+	if err != nil {
+		return ns, err
+	}
 	cm, err := s.advance(ctx, func(cm *clusterMeta) { cm.MaxGID = meta.NextMinGID(cm.MaxGID) })
 	if err != nil {
 		return ns, err
 	}
 	ns.MinGID = cm.MaxGID
-	return ns, s.putNamespace(ctx, ns, placements)
+	return ns, s.putNamespace(ctx, ns, placements, fits...)
 }
 
 // RestoreNamespace implements meta.Catalog. It asks etcd, because the store's view may lack a
@@ -126,7 +130,8 @@ func (s catalog) RestoreNamespace(ctx context.Context, ns meta.Namespace, placem
 	return s.putNamespace(ctx, ns, placements)
 }
 
-func (s catalog) putNamespace(ctx context.Context, ns meta.Namespace, placements []meta.Placement) error {
+func (s catalog) putNamespace(ctx context.Context, ns meta.Namespace, placements []meta.Placement,
+	conditions ...clientv3.Cmp) error {
 	claim, err := s.claim(ctx, ns)
 	if err != nil {
 		return err
@@ -136,7 +141,7 @@ func (s catalog) putNamespace(ctx context.Context, ns meta.Namespace, placements
 			return err
 		}
 	}
-	r, err := s.txn(ctx, "create namespace "+ns.Name, []clientv3.Cmp{claim},
+	r, err := s.txn(ctx, "create namespace "+ns.Name, append(conditions, claim),
 		append(s.keys.write(new(record), &ns), clientv3.OpDelete(s.keys.claim(ns.Name))))
 	if err != nil {
 		return err

@@ -1,11 +1,13 @@
 package memmeta
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"reflect"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/meta"
 )
@@ -41,9 +43,15 @@ func (s catalog) CreateNamespace(ctx context.Context, ns meta.Namespace, placeme
 	if _, there := s.mu.spaces[ns.Name]; there {
 		return ns, fmt.Errorf("meta: create namespace %s: %w", ns.Name, meta.ErrExists)
 	}
+	if home, there := s.mu.spaces[database.Home(ns.Name, ns.Database)]; there {
+		if err := meta.ValidateDatabase(&ns, &home); err != nil {
+			return ns, err
+		}
+	}
 	s.mu.maxGID = meta.NextMinGID(s.mu.maxGID)
 	ns.MinGID = s.mu.maxGID
 	s.putLocked(ns, placements)
+	s.changedLocked()
 	return ns, nil
 }
 
@@ -58,6 +66,34 @@ func (s catalog) RestoreNamespace(ctx context.Context, ns meta.Namespace, placem
 	}
 	s.mu.maxGID = max(s.mu.maxGID, ns.MinGID)
 	s.putLocked(ns, placements)
+	s.changedLocked()
+	return nil
+}
+
+// ReplaceNamespaces implements meta.Catalog.
+func (s catalog) ReplaceNamespaces(ctx context.Context, _ string,
+	plan func(*meta.View) ([]meta.Successor, error)) error {
+	if err := s.enter(ctx); err != nil {
+		return err
+	}
+	defer s.mu.Unlock()
+	all, err := plan(s.View())
+	if err == nil {
+		err = meta.ValidateSuccessors(s.View(), all)
+	}
+	if err != nil {
+		return err
+	}
+	for _, next := range all {
+		next.MinGID = cmp.Or(next.MinGID, meta.NextMinGID(s.mu.maxGID))
+		s.mu.maxGID = max(s.mu.maxGID, next.MinGID)
+		for _, p := range next.Placements {
+			delete(s.mu.leaders, p.Partition)
+			s.mu.builder.SetLeader(p.Partition, nil, 0)
+		}
+		s.putLocked(next.Namespace, next.Placements)
+	}
+	s.changedLocked()
 	return nil
 }
 
@@ -68,7 +104,6 @@ func (s *Store) putLocked(ns meta.Namespace, placements []meta.Placement) {
 		placements[i].Revision = s.mu.revision + 1
 		s.mu.builder.SetPlacement(placements[i].Partition, &placements[i])
 	}
-	s.changedLocked()
 }
 
 // PurgeNamespace implements meta.Catalog.
@@ -178,6 +213,12 @@ func (s *Store) PurgeNamespace(ctx context.Context, name string, now time.Time) 
 // ConfirmPurge implements meta.Catalog.
 func (s *Store) ConfirmPurge(ctx context.Context, magic int64, node meta.NodeID) error {
 	return catalog{Store: s}.ConfirmPurge(ctx, magic, node)
+}
+
+// ReplaceNamespaces implements meta.Catalog.
+func (s *Store) ReplaceNamespaces(ctx context.Context, name string,
+	plan func(*meta.View) ([]meta.Successor, error)) error {
+	return catalog{Store: s}.ReplaceNamespaces(ctx, name, plan)
 }
 
 // Update implements meta.Catalog.

@@ -39,6 +39,7 @@ func Run(t *testing.T, cluster func(t *testing.T) (connect func(t *testing.T) me
 		{"a namespace is deleted and brought back", testUndelete},
 		{"a deleted namespace is purged", testPurge},
 		{"a purge leaves the next namespace of the name alone", testPurgeAndCreate},
+		{"a namespace and its database grow in one step", testGrowth},
 		{"the newest modes of TLS stay", testTLS},
 		{"a placement changes", testPlacement},
 		{"bad placements are refused", testPlacementBad},
