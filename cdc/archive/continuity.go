@@ -36,8 +36,11 @@ func (c continuity) expected() bool {
 }
 
 // resume checks the stream's end, and describes it for the writer.
-func (c continuity) resume(end *tail) (message.Tail, error) {
+func (c continuity) resume(ctx context.Context, end *tail) (message.Tail, error) {
 	if err := c.checkEnd(end); err != nil {
+		return message.Tail{}, err
+	}
+	if err := noteGrowth(ctx, c.target, c.folder, end); err != nil {
 		return message.Tail{}, err
 	}
 	last, err := c.folder.tailMessage(end)
@@ -69,12 +72,19 @@ func (c continuity) checkEnd(end *tail) error {
 	case !c.expected():
 	case len(end.parts) == 0:
 		return c.refusal("is missing")
+	case c.passedGrowth(end): // after the checkpoint was saved
 	case end.line != nil && parser.Parse(end.line, &last) == nil && last.Stamp.History.Differs(want.History):
 		return c.refusal("was replaced by the archive of another cluster or namespace")
 	case end.position.Compare(want.Position) < 0 && end.damage == nil && (spec.Filter.IsZero() || spec.Digests):
 		return c.refusal(fmt.Sprintf("was replaced: it ends at %s, but had reached %s", end.position, want.Position))
 	}
 	return nil
+}
+
+// passedGrowth reports whether the stream has continued after a growth, and the checkpoint hasn't.
+func (c continuity) passedGrowth(end *tail) bool {
+	l := c.target.Lineage
+	return l != nil && l.Growth.Ended(c.target.Acknowledged.Position) && end.position.Compare(l.Growth.Start) >= 0
 }
 
 func (c continuity) refusal(finding string) error {

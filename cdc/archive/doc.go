@@ -93,7 +93,7 @@
 // Such segments, copied into a folder, are an archive in a folder.
 //
 // Changes of libraries of functions are in files beside the first partition's segments: see
-// libraries.go.
+// libraries.go. Notes of the namespace's growths are beside each partition's: see growth.go.
 //
 // Concurrency: Sink and Reader are for any goroutine; streams and Lines are for one goroutine each.
 // A writer has one goroutine besides message.Writer's.

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -83,51 +81,14 @@ func (d *libraryFiles) list() ([]key, error) {
 }
 
 func (d *libraryFiles) read(k key) (r libraryRecord, err error) {
-	name := d.file(libraryFileName(k.epoch, int(k.number)))
-	f, err := d.fs.Open(name)
-	if err != nil {
+	name := libraryFileName(k.epoch, int(k.number))
+	if err := d.readJSON(name, &r); err != nil {
 		return r, err
 	}
-	defer f.Close()
-	if err := json.NewDecoder(f).Decode(&r); err != nil {
-		return r, fmt.Errorf("%s: %w", name, err)
-	}
 	if r.Format != librariesFormat && r.Format != indexesFormat {
-		return r, fmt.Errorf("%s has format %d, which needs a newer release", name, r.Format)
+		return r, fmt.Errorf("%s has format %d, which needs a newer release", d.file(name), r.Format)
 	}
 	return r, nil
-}
-
-// write makes a record durable. Readers see all of it or nothing.
-func (d *libraryFiles) write(ctx context.Context, name string, r *libraryRecord) error {
-	content, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
-	content = append(content, '\n')
-	if o, ok := d.fs.(objects); ok {
-		return o.bucket.Put(ctx, name, bytes.NewReader(content), int64(len(content)))
-	}
-	var fs osFiles
-	if err := fs.MakeFolder(d.path); err != nil {
-		return err
-	}
-	temporary := d.file(name + ".tmp")
-	if err := fs.Remove(temporary); err != nil && !notExist(err) {
-		return err
-	}
-	f, err := fs.Create(temporary)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := fs.Rename(temporary, d.file(name)); err != nil {
-		return err
-	}
-	return fs.SyncFolder(d.path)
 }
 
 // Libraries are the libraries of functions and the definitions of indexes at one moment.

@@ -47,7 +47,7 @@ func TestLibrariesAt(t *testing.T) {
 		}
 		for i, rec := range c.records {
 			rec.Format = librariesFormat
-			if err := files.write(t.Context(), libraryFileName(1, i+1), &rec); err != nil {
+			if err := files.writeJSON(t.Context(), libraryFileName(1, i+1), &rec); err != nil {
 				t.Fatal(err)
 			}
 		}

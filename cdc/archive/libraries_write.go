@@ -87,7 +87,7 @@ func (l *libraryAppender) record(ctx context.Context) error {
 	if l.written && same {
 		return nil
 	}
-	if err := l.files.write(ctx, libraryFileName(l.epoch, l.count+1), &r); err != nil {
+	if err := l.files.writeJSON(ctx, libraryFileName(l.epoch, l.count+1), &r); err != nil {
 		return storage(err, "the function libraries can't be archived in "+l.files.path)
 	}
 	if l.count, l.written, l.blind = l.count+1, true, r.Blind; !r.Blind {

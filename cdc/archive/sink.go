@@ -113,7 +113,7 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	if err != nil {
 		return nil, err
 	}
-	last, err := continuity{&t, d}.resume(&end)
+	last, err := continuity{&t, d}.resume(ctx, &end)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func (s *Sink) openBucket(ctx context.Context, t changefeed.Target, at string) (
 	if err != nil {
 		return nil, err
 	}
-	last, err := continuity{&t, &d}.resume(&end)
+	last, err := continuity{&t, &d}.resume(ctx, &end)
 	if err != nil {
 		return nil, err
 	}

@@ -69,6 +69,9 @@ type Progress struct {
 	// It stays until the sink is another one, or the checkpoint is set by hand.
 	Leftovers string `json:"leftovers,omitempty"`
 
+	// Partitions is the count that the owner has found if it differs from what its process knew, and otherwise 0.
+	Partitions uint32 `json:"partitions,omitempty"`
+
 	State   State    `json:"state"`
 	Trouble *Trouble `json:"trouble,omitempty"`
 	// Generation is that of the definition under which the progress was saved. A failed or finished

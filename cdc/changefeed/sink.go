@@ -13,6 +13,8 @@ type Target struct {
 	Cluster    string
 	Partition  uint32
 	Partitions uint32 // number of the namespace's partitions
+	// Lineage is nil unless the namespace has grown since the changefeed was created.
+	Lineage *Lineage
 	// Epoch is that of the owner's claim.
 	Epoch uint64
 	// Rewind says that the starting point was set by hand. The writer then accepts everything, even

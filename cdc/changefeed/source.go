@@ -18,6 +18,8 @@ type Item struct {
 	Position event.Position
 	// Time is set for bookmarks: the wall clock of the replica that made it, in ns since 1970.
 	Time int64
+	// Sealed is that of feed.Item.
+	Sealed bool
 	// Reading and Checking are those of feed.Item, for a stream that comes over the network.
 	Reading, Checking time.Duration
 }
@@ -53,6 +55,8 @@ type Base struct {
 type Want struct {
 	// AtLeast is the earliest acceptable position of the snapshot.
 	AtLeast event.Position
+	// Start prefers the state at AtLeast, which is the first one after a growth.
+	Start bool
 	// AfterKey leaves out all keys up to this one.
 	AfterKey []byte
 	// Tombstones adds the tombstones of keys and elements to the rows, as the mutations that

@@ -66,6 +66,8 @@ type Item struct {
 	// ServerTime is set in a bookmark. It is the server's wall clock when it had applied nothing
 	// beyond the bookmark and knew a leader.
 	ServerTime time.Time
+	// Sealed is set in a bookmark while the namespace is about to grow.
+	Sealed bool
 	// Reading and Checking are set in the first item after a batch has arrived. They say how long the server took
 	// to make the batch, or 0 if it doesn't say, and how long the Reader took to check it.
 	Reading, Checking time.Duration
@@ -288,7 +290,7 @@ func (r *Reader) bookmark(b *feedpb.Bookmark) (*Item, error) {
 	}
 	r.reached = p
 	r.search.succeeded()
-	r.item = Item{Stamp: &r.in.stamp, Names: r.in.names, Bookmark: p, ServerTime: time.Unix(0, b.Time)}
+	r.item = Item{Stamp: &r.in.stamp, Names: r.in.names, Bookmark: p, ServerTime: time.Unix(0, b.Time), Sealed: b.Sealed}
 	return &r.item, nil
 }
 

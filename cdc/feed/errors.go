@@ -40,7 +40,9 @@ type Error struct {
 	Applied uint64
 	// History is the partition's history. It is set for Mismatch, unless the server didn't name it.
 	History event.History
-	What    string
+	// Grown is set for Mismatch if the namespace has grown since the position: the time of that, in ns since 1970.
+	Grown int64
+	What  string
 }
 
 func (e *Error) Error() string { return e.What }
@@ -54,6 +56,7 @@ var kinds = map[Kind]codes.Code{
 func (e *Error) GRPCStatus() *status.Status {
 	st := status.New(kinds[e.Kind], e.What)
 	detail := &feedpb.Problem{Kind: feedpb.Problem_Kind(e.Kind), Oldest: feedpb.PositionOf(e.Oldest), Addresses: e.Addresses, Applied: e.Applied, History: uint64(e.History)}
+	detail.Grown = e.Grown
 	if with, err := st.WithDetails(detail); err == nil {
 		return with
 	}
@@ -70,6 +73,7 @@ func fromStatus(err error) (*Error, bool) {
 		if p, ok := detail.(*feedpb.Problem); ok && kinds[Kind(p.Kind)] != 0 {
 			return &Error{
 				Kind: Kind(p.Kind), Oldest: p.Oldest.Event(), Addresses: p.Addresses, Applied: p.Applied, History: event.History(p.History), What: st.Message(),
+				Grown: p.Grown,
 			}, true
 		}
 	}

@@ -10,7 +10,7 @@ func (l *Local) Bookmark() *Item {
 	if l.c == nil || l.asOf.IsZero() {
 		return nil
 	}
-	l.item = Item{Stamp: &l.c.stamp, Names: l.c.names, Bookmark: l.c.at, ServerTime: l.asOf}
+	l.item = Item{Stamp: &l.c.stamp, Names: l.c.names, Bookmark: l.c.at, ServerTime: l.asOf, Sealed: l.c.sealed}
 	return &l.item
 }
 

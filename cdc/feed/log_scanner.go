@@ -3,7 +3,6 @@ package feed
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"go.etcd.io/etcd/raft/v3"
 	"go.etcd.io/etcd/raft/v3/raftpb"
@@ -19,8 +18,9 @@ type logScanner struct {
 	stamp event.Stamp
 	at    event.Position // the last entry read; its term is 0 if it isn't known
 	names event.Names
-	// switched is set by an entry about the partition's role.
-	switched bool
+	// switched is set by an entry about the partition's role or its seal. sealed says that the last of the latter has
+	// sealed it.
+	switched, sealed bool
 	// unchained leaves stamp's chain as it is, for a reader that computes the chain alone.
 	unchained bool
 
@@ -58,9 +58,12 @@ func (c *logScanner) step(e *raftpb.Entry) (bool, error) {
 		c.names = c.names.Add(c.ev.Clusters)
 	}
 	if !c.ev.InFeed(e.Term) {
-		c.switched = c.switched || slices.ContainsFunc(c.ev.Own, func(o event.OwnChange) bool {
-			return o.Kind == event.OwnRole || o.Kind == event.OwnSwitch
-		})
+		for _, o := range c.ev.Own {
+			c.switched = c.switched || o.Kind == event.OwnRole || o.Kind == event.OwnSwitch || o.Kind == event.OwnSeal
+			if o.Kind == event.OwnSeal {
+				c.sealed = len(o.Value) > 0
+			}
+		}
 		return false, nil
 	}
 	c.stamp.Prev, c.stamp.PrevChain = c.stamp.Position, c.stamp.Chain

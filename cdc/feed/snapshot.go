@@ -45,6 +45,9 @@ func openState(src Source, req *feedpb.SnapshotRequest) (StateReader, error) {
 	if !ok {
 		return nil, status.Error(codes.Unimplemented, "feed: this server has no snapshots")
 	}
+	if start, ok := src.(StartSource); ok && req.Start {
+		return start.OpenStart()
+	}
 	reader, err := from.OpenState(req.AfterKey, req.Tombstones)
 	if err != nil {
 		return nil, err
@@ -93,6 +96,7 @@ func (s *snapshot) serve(cluster string) error {
 		Applied: feedpb.PositionOf(s.cut.Applied), Names: s.cut.Names, WallMs: s.cut.Wall, Time: s.cut.Time, Keys: s.cut.Keys,
 		Horizons: s.cut.Horizons, Tombstones: s.req.Tombstones, History: uint64(s.cut.History), Born: s.cut.Born, Gaps: make(map[string]*feedpb.Gap, len(s.cut.Gaps)),
 	}
+	base.Partitions = s.cut.Partitions
 	_, canPick := s.reader.(keySelector)
 	base.Picked = canPick && len(s.req.Keys) > 0 && !s.req.Tombstones
 	for cluster, g := range s.cut.Gaps {

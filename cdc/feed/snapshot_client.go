@@ -26,6 +26,12 @@ type SnapshotConfig struct {
 	// AtLeast is the minimum position of the snapshot. A reader that has seen an event needs a
 	// state that includes it. Zero accepts any position.
 	AtLeast event.Position
+	// Partitions is the count that the caller takes the namespace to have, or 0. If it has grown, the error is of kind
+	// Mismatch: the partition has only some of the keys that the caller expects.
+	Partitions uint32
+	// Start asks for the partition's first state after a growth, which is AtLeast. Replicas keep that for some minutes.
+	// Then the error is of kind Elsewhere. No other option about the content goes with it.
+	Start bool
 	// AfterKey leaves out all keys up to it. It is for a reader that has their rows from an earlier
 	// snapshot, and accepts another position for the rest.
 	AfterKey []byte
@@ -166,7 +172,7 @@ func OpenSnapshot(ctx context.Context, cfg SnapshotConfig) (*SnapshotReader, err
 // in the log, so it was committed. After a restart of all replicas it is applied again some time
 // later. GiveUp or ctx bounds the wait for a mistyped position.
 func (r *SnapshotReader) passes(problem *Error) bool {
-	return problem.Kind == Ahead || problem.Kind == Elsewhere
+	return problem.Kind == Ahead || problem.Kind == Elsewhere && !r.cfg.Start
 }
 
 func (r *SnapshotReader) connect() error {
@@ -175,7 +181,7 @@ func (r *SnapshotReader) connect() error {
 		return err
 	}
 	req := &feedpb.SnapshotRequest{Namespace: r.cfg.Namespace, Partition: r.cfg.Partition, AfterKey: r.cfg.AfterKey, BeforeKey: r.cfg.BeforeKey, AtLeast: feedpb.PositionOf(r.cfg.AtLeast), Tombstones: r.cfg.Tombstones, Keys: r.cfg.Keys, Libraries: r.cfg.Libraries}
-	req.MostBytes = r.cfg.MostBytes
+	req.MostBytes, req.Start = r.cfg.MostBytes, r.cfg.Start
 	r.conn, err = connect[feedpb.SnapshotResponse](&r.search, address, r.cfg.Silence,
 		feedpb.Feed_Snapshot_FullMethodName, func(far bool) any {
 			req.Compress = far && !r.cfg.Uncompressed
@@ -198,6 +204,10 @@ func (r *SnapshotReader) begin(b *feedpb.SnapshotBase) error {
 	}
 	if b.Namespace != r.cfg.Namespace || b.Partition != r.cfg.Partition {
 		return fmt.Errorf("feed: asked for a snapshot of %s, got one of %s-%d", r.search.name(), b.Namespace, b.Partition)
+	}
+	if want := r.cfg.Partitions; want != 0 && b.Partitions > want {
+		return &Error{Kind: Mismatch, History: event.History(b.History), What: fmt.Sprintf(
+			"feed %s: the namespace has grown from %d to %d partitions meanwhile: begin again", r.search.name(), want, b.Partitions)}
 	}
 	r.base = SnapshotBase{
 		Cluster: b.Cluster, Namespace: b.Namespace, Partition: b.Partition, Position: b.Position.Event(), Applied: b.Applied.Event(),

@@ -27,6 +27,8 @@ type State struct {
 	Oldest Mark
 	// Names are all cluster ids that have a number at Applied. The caller doesn't change them.
 	Names event.Names
+	// Growth is the growth of the namespace with which the log begins, or nil.
+	Growth *event.Growth
 	// History is the history of all these positions; zero if it has no id yet.
 	History event.History
 }
@@ -109,6 +111,8 @@ type Cut struct {
 	// 0 if the state has everything that the partition ever made, as in store.State.
 	History event.History
 	Born    int64
+	// Partitions is the count in the namespace that the state belongs to, or 0 if it isn't known.
+	Partitions uint32
 }
 
 // ConsumerSource is a Source that keeps its log for registered consumers.

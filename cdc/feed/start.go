@@ -18,6 +18,9 @@ import (
 // start returns a cursor before the first event that the request asks for. want is the position
 // that the request named. The entries that follow are checked against it.
 func (s *subscription) start(ctx context.Context, st State) (c *logScanner, want event.Position, err error) {
+	if err := s.refuseOutgrown(&st); err != nil {
+		return nil, want, err
+	}
 	switch from := s.req.From.(type) {
 	case *feedpb.SubscribeRequest_Earliest:
 		return s.scanFrom(st, st.Oldest), want, nil
@@ -108,7 +111,7 @@ func (s *subscription) startAtTime(ctx context.Context, st State, t int64) (*log
 	if err != nil {
 		return nil, err
 	}
-	if !from.LastEvent.IsZero() && oldest > t {
+	if whole := st.Growth != nil && from.LastEvent == st.Growth.Start; !whole && !from.LastEvent.IsZero() && oldest > t {
 		return nil, s.missingError(ctx, st, wanted, has)
 	}
 	for low, high := from.Index, st.Applied.Index; low < high; {

@@ -142,7 +142,7 @@ func (s *subscription) report(c *logScanner) error {
 		return nil
 	}
 	s.sent = time.Now()
-	mark := &feedpb.Bookmark{Position: feedpb.PositionOf(c.at), Time: s.asOf.UnixNano()}
+	mark := &feedpb.Bookmark{Position: feedpb.PositionOf(c.at), Time: s.asOf.UnixNano(), Sealed: c.sealed}
 	return s.send(&feedpb.SubscribeResponse{Body: &feedpb.SubscribeResponse_Bookmark{Bookmark: mark}})
 }
 

@@ -25,6 +25,8 @@ type listing struct {
 	own   identity
 	ends  map[place]int64 // the offsets up to which it reads
 	lacks string          // see message.Listing
+	// lineage is set if keys have come from other partitions of the namespace, whose numbers their records have.
+	lineage *changefeed.Lineage
 }
 
 // List implements message.Lister.
@@ -44,14 +46,15 @@ func (a *spread) List(ctx context.Context) (message.Listing, error) {
 
 func (a *spread) listing(ctx context.Context) (*listing, error) {
 	t := &a.target
-	l := &listing{sink: a.sink, ends: map[place]int64{}, own: identityOf(t)}
+	l := &listing{sink: a.sink, ends: map[place]int64{}, own: identityOf(t), lineage: t.Lineage}
+	own, _ := home(t)
 	topics, err := l.topics(ctx)
 	if err != nil {
 		return nil, problem(err, "asking the brokers for the changefeed's topics")
 	}
 	for topic, partitions := range topics {
 		for n := range uint32(partitions) {
-			if !a.sink.byKey && n != t.Partition {
+			if !a.sink.byKey && n != own {
 				continue
 			}
 			if err := l.add(ctx, place{topic, n}); err != nil {
@@ -138,7 +141,7 @@ func (l *listing) partition(ctx context.Context, at place, end int64, visit func
 			if known = known || ours; !known && !r.fence {
 				return errForeign
 			}
-			if ours && r.partition == l.own.partition {
+			if ours && l.owns(&r) {
 				if err := visit(&r.message); err != nil {
 					return err
 				}
@@ -154,6 +157,15 @@ func (l *listing) partition(ctx context.Context, at place, end int64, visit func
 		l.lacks = fmt.Sprintf("the retention of topic %s has removed older records", at.topic)
 	}
 	return err
+}
+
+// owns reports whether a record may be of a key of the partition. A removal doesn't name its key.
+func (l *listing) owns(r *record) bool {
+	if l.lineage == nil {
+		return r.partition == l.own.partition
+	}
+	key, _, err := message.StateHead(r.message.Value)
+	return r.message.Kind != message.State || err != nil || l.lineage.Has(key)
 }
 
 // belongs reports whether a message is a record of state that this changefeed would put into a topic.

@@ -117,7 +117,7 @@ func (s *Sink) Close() error { return s.cluster.Close() }
 
 // Open takes over a partition. stream.takeOver explains why no earlier owner can write after that.
 func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer, error) {
-	if s.byKey || s.config.byTable() || s.config.HeartbeatTopic != "" {
+	if s.byKey || s.config.byTable() || s.config.HeartbeatTopic != "" || pinned(&t) {
 		return s.openSpread(ctx, t)
 	}
 	a, end, err := s.open(ctx, t)
@@ -176,9 +176,11 @@ func (s *Sink) open(ctx context.Context, t changefeed.Target) (*stream, *tail, e
 
 // shapeOf looks a topic up, or creates it.
 func (s *Sink) shapeOf(ctx context.Context, t *changefeed.Target, topic string) (shape, error) {
-	shape, err := s.cluster.ensureTopic(ctx, s.config, topic, s.least(t.Partitions), t.Partitions, func(err error) {
+	_, partitions := home(t)
+	shape, err := s.cluster.ensureTopic(ctx, s.config, topic, s.least(partitions), partitions, func(err error) {
 		t.Meter.Trying.Store(problem(err, "topic %s can't be looked up", topic))
 	})
+	err = s.widen(ctx, t, topic, err)
 	if n := int(s.learned.Load()); n != 0 {
 		shape.limit = min(shape.limit, n)
 	}

@@ -130,7 +130,8 @@ func (a *spread) topic(table []byte) string {
 }
 
 func (a *spread) place(ctx context.Context, m *message.Message) (place, error) {
-	to := place{a.topic(m.Table), a.target.Partition}
+	to := place{topic: a.topic(m.Table)}
+	to.partition, _ = home(&a.target)
 	if m.Kind == message.Heartbeat {
 		to.topic = a.sink.config.HeartbeatTopic
 	}

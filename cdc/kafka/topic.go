@@ -68,7 +68,7 @@ func (cl *cluster) ensureTopic(ctx context.Context, c *Config, topic string, lea
 	}
 	if n := len(known.Topics[0].Partitions); n < int(least) {
 		return shape{}, &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeTopic, Final: true,
-			What:   fmt.Sprintf("topic %s has %d partitions, the namespace %d: each needs one of its own", topic, n, least),
+			What: fmt.Sprintf("topic %s has %d partitions, the namespace %d", topic, n, least), Err: errFewPartitions,
 			Action: fmt.Sprintf("Name another topic in the sink's URI, or add partitions to this one: kafka-topics.sh --alter --topic %s --partitions %d.", topic, least)}
 	}
 	s, err := cl.shapeOf(ctx, c, topic)

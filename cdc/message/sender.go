@@ -79,6 +79,16 @@ func (w *Writer) ready(now time.Time) (b *batch, early time.Duration) {
 	return b, 0
 }
 
+// Hurry implements changefeed.HurriedWriter.
+func (w *Writer) Hurry() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, b := range w.mu.queue {
+		b.flushed = false
+	}
+	wakeup.Send(w.wake)
+}
+
 const (
 	// An append that takes longer than prompt delays the next one by lingerFactor times the excess.
 	prompt       = 5 * time.Millisecond

@@ -33,6 +33,8 @@ type attempt struct {
 	last    event.Stamp // the last event's
 	time    int64       // the last event's time; 0 once a heartbeat has reported it
 	to      until
+	lineage *changefeed.Lineage
+	grown   bool // the next snapshot is that of the partition's first state
 
 	sourceErr     error     // the source's last error
 	dirty         bool      // the writer got something since the last flush
@@ -63,20 +65,27 @@ func (w *worker) attempt() error {
 	if err != nil {
 		return ended(read, w.sourceError(err))
 	}
+	lineage := w.lineage()
+	if lineage != nil {
+		partitions = lineage.Growth.To
+	}
+	w.notePartitions(partitions)
 	if w.spec.OldValue {
 		if err := w.askForOldValues(read); err != nil {
 			return err
 		}
 	}
-	if err := w.settleBegin(read); err != nil {
-		return err
+	if lineage == nil || w.checkpoint().Forced { // otherwise a snapshot of the first state is the beginning
+		if err := w.settleBegin(read); err != nil {
+			return err
+		}
 	}
 	before := w.checkpoint()
-	a := &attempt{w: w, read: read, write: write, to: to}
+	a := &attempt{w: w, read: read, write: write, to: to, lineage: lineage}
 	writer, err := sink.Open(read, changefeed.Target{
 		Spec: w.spec, Cluster: w.o.Source.Cluster(), Partition: w.partition, Partitions: partitions, Epoch: w.claim.Epoch(),
 		Rewind: before.Forced, Budget: w.o.Budget, Meter: &w.meter, States: a.states, Owned: w.owns,
-		Leftovers: a.leftovers, Acknowledged: acknowledged(&before), Store: before.Store,
+		Leftovers: a.leftovers, Acknowledged: acknowledged(&before), Store: before.Store, Lineage: lineage,
 	})
 	if err != nil {
 		return ended(read, asError(err))
@@ -92,11 +101,11 @@ func (w *worker) attempt() error {
 }
 
 // retryHistory makes a history mismatch worth a retry if the sink decides where its stream continues. When
-// such a sink is opened again, it compares the histories and asks for what it needs.
+// such a sink is opened again, it compares the histories and asks for what it needs. So does any sink after a growth.
 func (a *attempt) retryHistory(err error) error {
 	r := a.writer.Resume()
 	e, ok := errors.AsType[*changefeed.Error](err)
-	if !ok || e.Code != changefeed.CodeHistory || !r.Decides || r.History == 0 {
+	if !ok || e.Code != changefeed.CodeHistory || (!r.Decides || r.History == 0) && !a.outgrown(err) {
 		return err
 	}
 	again := *e
@@ -122,18 +131,21 @@ func (a *attempt) run(before *changefeed.Progress) error {
 			return err
 		}
 	}
-	a.at, s.snapshot = s.at, s.snapshot || before.InSnapshot
-	if a.decides = r.Decides; !r.Decides && !(s.rewind && s.snapshot) {
+	if a.lineage != nil && !r.Decides {
+		s.followGrowth(&a.lineage.Growth)
+	}
+	a.at, a.grown, s.snapshot = s.at, s.grown, s.snapshot || before.InSnapshot
+	if a.decides = r.Decides; !r.Decides && !(s.rewind && s.snapshot) && !s.grown {
 		a.sinkHistory = cmp.Or(r.History, s.at.History)
 	}
 	a.w.begin(&s, a.writer, before.Position)
-	if a.begins = s.first; s.snapshot {
+	if a.begins = s.first || s.grown; s.snapshot {
 		switch {
 		case r.Decides:
 			a.w.setFullSync(r.Why)
 		case s.emptied:
 			a.w.setLost(s.behind)
-		case s.rewind, s.first: // the snapshot was asked for
+		case s.rewind, s.first, s.grown: // the snapshot was asked for
 		default:
 			a.w.setLost("the sink ends within a snapshot, which is written again")
 		}

@@ -18,6 +18,7 @@ func (m *Manager) plan(ctx context.Context) {
 	used := map[string]bool{}
 	for id, f := range m.view.Feeds {
 		used[f.Spec.Namespace] = true
+		m.noteGrowth(f)
 		for n := range m.partitionsOf(ctx, f.Spec.Namespace) {
 			key := slotKey{id, n}
 			if s := m.slots[key]; s != nil && s.taken {
@@ -129,15 +130,16 @@ func (m *Manager) start(ctx context.Context, key slotKey, s *slot) {
 	}
 	spec := f.Spec
 	s.taken, s.stop = true, newHalter(&spec)
+	planned := m.partitionsOf(ctx, spec.Namespace)
 	m.group.Go(func() {
-		m.claimAndRun(ctx, key, &spec, s.stop)
+		m.claimAndRun(ctx, key, &spec, planned, s.stop)
 		m.done <- key
 	})
 }
 
 // claimAndRun returns when the claim is over. If the partition couldn't be claimed or went to
 // another process, it first waits, so that this process doesn't claim it again at once.
-func (m *Manager) claimAndRun(ctx context.Context, key slotKey, spec *changefeed.Spec, stop *halter) {
+func (m *Manager) claimAndRun(ctx context.Context, key slotKey, spec *changefeed.Spec, planned uint32, stop *halter) {
 	call, cancel := context.WithTimeout(ctx, callTimeout)
 	claim, err := m.o.Registry.Claim(call, key.feed, key.partition, m.o.Process)
 	cancel()
@@ -149,7 +151,7 @@ func (m *Manager) claimAndRun(ctx context.Context, key slotKey, spec *changefeed
 		return
 	}
 	w := newWorker(ctx, &m.o, m.sinks, spec, key.partition, claim)
-	if !runs(spec, claim.Progress()) { // the view was older than this progress
+	if w.planned = planned; !runs(spec, claim.Progress()) { // the view was older than this progress
 		w.release()
 		stop.rest(again)
 		return

@@ -207,8 +207,11 @@ func (a *attempt) bookmark(item *changefeed.Item) error {
 		a.at = changefeed.Place{After: item.Position, Chain: item.Stamp.Chain, ChainKnown: true, History: item.Stamp.History}
 	}
 	a.w.track.addBookmark(item.Position, item.Time, beat)
-	if finished {
+	switch {
+	case finished:
 		return errFinished
+	case item.Sealed && !a.w.spec.IsLink():
+		return a.drain()
 	}
 	return nil
 }
@@ -302,7 +305,7 @@ func (a *attempt) snapshot() error {
 	if !a.begins {
 		w.meter.Snapshots.Add(1)
 	}
-	a.begins = false
+	a.begins, a.grown = false, false
 	a.dirty, a.last, a.time = true, base.Stamp, base.Time
 	a.at, a.sinkHistory = next, base.Stamp.History
 	if next.After.IsZero() {
@@ -319,7 +322,7 @@ func (a *attempt) wants() (changefeed.Want, func(event.Position) event.Position)
 	if s, ok := a.writer.(changefeed.StateWriter); ok {
 		want, goOn = s.Wants(), s.GoOn
 	}
-	want.AtLeast, want.MostBytes = a.at.After, a.writer.Resume().MostBytes
+	want.AtLeast, want.MostBytes, want.Start = a.at.After, a.writer.Resume().MostBytes, a.grown
 	if a.replaced.Compare(want.AtLeast) > 0 {
 		want.AtLeast = a.replaced
 	}

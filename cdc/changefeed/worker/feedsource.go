@@ -146,7 +146,7 @@ func (f *feedStream) Next(ctx context.Context) (*changefeed.Item, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.item = changefeed.Item{Event: item.Event, Stamp: item.Stamp, Names: item.Names, Position: item.Bookmark}
+	f.item = changefeed.Item{Event: item.Event, Stamp: item.Stamp, Names: item.Names, Position: item.Bookmark, Sealed: item.Sealed}
 	f.item.Reading, f.item.Checking = item.Reading, item.Checking
 	if item.Event == nil {
 		f.item.Time = item.ServerTime.UnixNano()
@@ -164,11 +164,16 @@ func (s *FeedSource) Snapshot(ctx context.Context, namespace string, partition u
 	life, cancel := context.WithCancel(context.Background())
 	stop := context.AfterFunc(ctx, cancel)
 	defer stop()
-	r, err := feed.OpenSnapshot(life, feed.SnapshotConfig{
+	config := feed.SnapshotConfig{
 		Nodes: s.o.Nodes, Namespace: namespace, Partition: partition, AtLeast: want.AtLeast, AfterKey: want.AfterKey, Tombstones: want.Tombstones,
 		Keys: want.Keys, MostBytes: want.MostBytes, GiveUp: s.o.GiveUp, Dial: s.o.Dial, Logger: s.o.Logger,
-		Uncompressed: s.o.Uncompressed,
-	})
+		Uncompressed: s.o.Uncompressed, Start: want.Start,
+	}
+	r, err := feed.OpenSnapshot(life, config)
+	if problem, ok := errors.AsType[*feed.Error](err); ok && want.Start && problem.Kind == feed.Elsewhere {
+		config.Start = false
+		r, err = feed.OpenSnapshot(life, config)
+	}
 	if err != nil {
 		cancel()
 		return nil, err

@@ -47,9 +47,9 @@ type slot struct {
 
 // namespace caches the number of a namespace's partitions; 0 means unknown.
 type namespace struct {
-	partitions uint32
-	asking     bool
-	askAgain   time.Time
+	partitions         uint32
+	asking             bool
+	answered, askAgain time.Time
 }
 
 type counted struct {
@@ -189,11 +189,24 @@ func (m *Manager) partitionsOf(ctx context.Context, name string) uint32 {
 	return n.partitions
 }
 
+// noteGrowth has the source asked again soon if an owner has found more partitions.
+func (m *Manager) noteGrowth(f *changefeed.Feed) {
+	n := m.partitions[f.Spec.Namespace]
+	if n == nil {
+		return
+	}
+	for _, p := range f.Progress {
+		if p.Partitions > n.partitions {
+			n.askAgain = earlier(n.askAgain, n.answered.Add(again))
+		}
+	}
+}
+
 // count handles the source's answer. An unknown namespace counts as one partition, so that a worker
 // runs and reports the problem in the changefeed's status.
 func (m *Manager) count(c counted) {
 	n := m.partitions[c.namespace]
-	n.asking = false
+	n.asking, n.answered = false, time.Now()
 	switch {
 	case c.err == nil:
 		n.partitions, n.askAgain = c.partitions, time.Now().Add(5*time.Minute)

@@ -26,6 +26,8 @@ type startPoint struct {
 	// says that it lost everything, so it gets a snapshot.
 	behind  string
 	emptied bool
+	// grown says that the snapshot is that of the partition's first state.
+	grown bool
 }
 
 // startOf chooses where to start. The order of precedence is: a sink that decides, a checkpoint set

@@ -31,6 +31,7 @@ type worker struct {
 	sinks     *sinks
 	spec      *changefeed.Spec
 	partition uint32
+	planned   uint32 // the namespace's partitions as the manager has known them
 	claim     changefeed.Claim
 	log       *slog.Logger
 	began     time.Time

@@ -271,10 +271,13 @@ type Sender struct {
 	// The history of the sender's log, to which all its positions in the message belong. born is when
 	// the history began (ns since 1970, the sender's hybrid clock), or 0 if it has everything that
 	// the partition ever wrote. Without an id, histories aren't compared.
-	History       uint64 `protobuf:"fixed64,6,opt,name=history,proto3" json:"history,omitempty"`
-	Born          int64  `protobuf:"fixed64,7,opt,name=born,proto3" json:"born,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	History uint64 `protobuf:"fixed64,6,opt,name=history,proto3" json:"history,omitempty"`
+	Born    int64  `protobuf:"fixed64,7,opt,name=born,proto3" json:"born,omitempty"`
+	// The partition count of the target's namespace, by which the sender has chosen the partition. A namespace that
+	// has grown refuses any other: a range without keys would advance the checkpoint of the wrong partition.
+	TargetPartitions uint32 `protobuf:"varint,8,opt,name=target_partitions,json=targetPartitions,proto3" json:"target_partitions,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Sender) Reset() {
@@ -352,6 +355,13 @@ func (x *Sender) GetHistory() uint64 {
 func (x *Sender) GetBorn() int64 {
 	if x != nil {
 		return x.Born
+	}
+	return 0
+}
+
+func (x *Sender) GetTargetPartitions() uint32 {
+	if x != nil {
+		return x.TargetPartitions
 	}
 	return 0
 }
@@ -2097,7 +2107,8 @@ type ConfirmResponse struct {
 	Time          int64     `protobuf:"fixed64,3,opt,name=time,proto3" json:"time,omitempty"`
 	History       uint64    `protobuf:"fixed64,4,opt,name=history,proto3" json:"history,omitempty"` // the partition's own; see Sender
 	Born          int64     `protobuf:"fixed64,5,opt,name=born,proto3" json:"born,omitempty"`
-	Origins       *Origins  `protobuf:"bytes,70,opt,name=origins,proto3" json:"origins,omitempty"` // at applied, or earlier
+	Partitions    uint32    `protobuf:"varint,6,opt,name=partitions,proto3" json:"partitions,omitempty"` // of the namespace that the history belongs to; 0 before release 1.2.0
+	Origins       *Origins  `protobuf:"bytes,70,opt,name=origins,proto3" json:"origins,omitempty"`       // at applied, or earlier
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2163,6 +2174,13 @@ func (x *ConfirmResponse) GetHistory() uint64 {
 func (x *ConfirmResponse) GetBorn() int64 {
 	if x != nil {
 		return x.Born
+	}
+	return 0
+}
+
+func (x *ConfirmResponse) GetPartitions() uint32 {
+	if x != nil {
+		return x.Partitions
 	}
 	return 0
 }
@@ -3061,7 +3079,7 @@ const file_replay_proto_rawDesc = "" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"S\n" +
 	"\x06Cursor\x125\n" +
 	"\bposition\x18\x01 \x01(\v2\x19.zankv.replay.v1.PositionR\bposition\x12\x12\n" +
-	"\x04done\x18\x02 \x01(\rR\x04done\"\xc0\x01\n" +
+	"\x04done\x18\x02 \x01(\rR\x04done\"\xed\x01\n" +
 	"\x06Sender\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1c\n" +
@@ -3071,7 +3089,8 @@ const file_replay_proto_rawDesc = "" +
 	"partitions\x12\x12\n" +
 	"\x04hash\x18\x05 \x01(\tR\x04hash\x12\x18\n" +
 	"\ahistory\x18\x06 \x01(\x06R\ahistory\x12\x12\n" +
-	"\x04born\x18\a \x01(\x10R\x04born\"/\n" +
+	"\x04born\x18\a \x01(\x10R\x04born\x12+\n" +
+	"\x11target_partitions\x18\b \x01(\rR\x10targetPartitions\"/\n" +
 	"\x0fTopologyRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\"\xd7\x03\n" +
 	"\x10TopologyResponse\x12\x18\n" +
@@ -3220,13 +3239,16 @@ const file_replay_proto_rawDesc = "" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x12\n" +
 	"\x04peer\x18\x03 \x01(\tR\x04peer\x12\x12\n" +
 	"\x04time\x18\x04 \x01(\x10R\x04time\x12\x16\n" +
-	"\x06remove\x18\x05 \x01(\bR\x06remove\"\xed\x01\n" +
+	"\x06remove\x18\x05 \x01(\bR\x06remove\"\x8d\x02\n" +
 	"\x0fConfirmResponse\x12/\n" +
 	"\x05since\x18\x01 \x01(\v2\x19.zankv.replay.v1.PositionR\x05since\x123\n" +
 	"\aapplied\x18\x02 \x01(\v2\x19.zankv.replay.v1.PositionR\aapplied\x12\x12\n" +
 	"\x04time\x18\x03 \x01(\x10R\x04time\x12\x18\n" +
 	"\ahistory\x18\x04 \x01(\x06R\ahistory\x12\x12\n" +
-	"\x04born\x18\x05 \x01(\x10R\x04born\x122\n" +
+	"\x04born\x18\x05 \x01(\x10R\x04born\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x06 \x01(\rR\n" +
+	"partitions\x122\n" +
 	"\aorigins\x18F \x01(\v2\x18.zankv.replay.v1.OriginsR\aorigins\"K\n" +
 	"\rPlacesRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1c\n" +

@@ -788,6 +788,7 @@ type Bookmark struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Position      *Position              `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"` // the last applied entry, an event or not
 	Time          int64                  `protobuf:"fixed64,2,opt,name=time,proto3" json:"time,omitempty"`       // the server's wall clock when it had applied nothing beyond position and knew a leader; ns since 1970
+	Sealed        bool                   `protobuf:"varint,3,opt,name=sealed,proto3" json:"sealed,omitempty"`    // the namespace is about to grow, and its clients wait until the changefeeds have all events
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -834,6 +835,13 @@ func (x *Bookmark) GetTime() int64 {
 		return x.Time
 	}
 	return 0
+}
+
+func (x *Bookmark) GetSealed() bool {
+	if x != nil {
+		return x.Sealed
+	}
+	return false
 }
 
 // End says that all entries were sent that were applied when the stream began.
@@ -1229,7 +1237,9 @@ type SnapshotRequest struct {
 	// tombstones.
 	MostBytes uint64 `protobuf:"varint,55,opt,name=most_bytes,json=mostBytes,proto3" json:"most_bytes,omitempty"`
 	// The server may compress the rows. Releases before 1.2.0 ignore it.
-	Compress      bool `protobuf:"varint,9,opt,name=compress,proto3" json:"compress,omitempty"`
+	Compress bool `protobuf:"varint,9,opt,name=compress,proto3" json:"compress,omitempty"`
+	// The partition's first state after a growth, without any bounds. A replica that lacks it answers with an error.
+	Start         bool `protobuf:"varint,10,opt,name=start,proto3" json:"start,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1330,6 +1340,13 @@ func (x *SnapshotRequest) GetMostBytes() uint64 {
 func (x *SnapshotRequest) GetCompress() bool {
 	if x != nil {
 		return x.Compress
+	}
+	return false
+}
+
+func (x *SnapshotRequest) GetStart() bool {
+	if x != nil {
+		return x.Start
 	}
 	return false
 }
@@ -1462,6 +1479,7 @@ type SnapshotBase struct {
 	Libraries [][]byte `protobuf:"bytes,17,rep,name=libraries,proto3" json:"libraries,omitempty"`
 	// The definitions of the secondary indexes, if the request asks for libraries. Each is an FT.CREATE in one line.
 	Indexes       [][]byte `protobuf:"bytes,18,rep,name=indexes,proto3" json:"indexes,omitempty"`
+	Partitions    uint32   `protobuf:"varint,19,opt,name=partitions,proto3" json:"partitions,omitempty"` // of the namespace that the state is a partition of; 0 before release 1.2.0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1620,6 +1638,13 @@ func (x *SnapshotBase) GetIndexes() [][]byte {
 		return x.Indexes
 	}
 	return nil
+}
+
+func (x *SnapshotBase) GetPartitions() uint32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return 0
 }
 
 // Gap is a span of time, ns since 1970, in which a state may lack changes made by a cluster: see event.Gap.
@@ -2188,6 +2213,7 @@ type Problem struct {
 	Addresses     []string               `protobuf:"bytes,3,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	Applied       uint64                 `protobuf:"varint,4,opt,name=applied,proto3" json:"applied,omitempty"`
 	History       uint64                 `protobuf:"fixed64,5,opt,name=history,proto3" json:"history,omitempty"` // set in MISMATCH: this partition's history
+	Grown         int64                  `protobuf:"fixed64,6,opt,name=grown,proto3" json:"grown,omitempty"`     // set in MISMATCH if the position is from before a growth: its time, ns since 1970
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2257,6 +2283,13 @@ func (x *Problem) GetHistory() uint64 {
 	return 0
 }
 
+func (x *Problem) GetGrown() int64 {
+	if x != nil {
+		return x.Grown
+	}
+	return 0
+}
+
 var File_feed_proto protoreflect.FileDescriptor
 
 const file_feed_proto_rawDesc = "" +
@@ -2318,10 +2351,11 @@ const file_feed_proto_rawDesc = "" +
 	"\tprev_term\x18\x03 \x01(\x04R\bprevTerm\x12\x1d\n" +
 	"\n" +
 	"prev_index\x18\x04 \x01(\x04R\tprevIndex\x12\x14\n" +
-	"\x05event\x18\x05 \x01(\fR\x05event\"S\n" +
+	"\x05event\x18\x05 \x01(\fR\x05event\"k\n" +
 	"\bBookmark\x123\n" +
 	"\bposition\x18\x01 \x01(\v2\x17.zankv.feed.v1.PositionR\bposition\x12\x12\n" +
-	"\x04time\x18\x02 \x01(\x10R\x04time\"\\\n" +
+	"\x04time\x18\x02 \x01(\x10R\x04time\x12\x16\n" +
+	"\x06sealed\x18\x03 \x01(\bR\x06sealed\"\\\n" +
 	"\x03End\x123\n" +
 	"\bposition\x18\x01 \x01(\v2\x17.zankv.feed.v1.PositionR\bposition\x12 \n" +
 	"\vunconfirmed\x18\x02 \x01(\bR\vunconfirmed\"1\n" +
@@ -2352,7 +2386,7 @@ const file_feed_proto_rawDesc = "" +
 	"\blimit_ms\x18\b \x01(\x03R\alimitMs\x125\n" +
 	"\tconsumers\x18\t \x03(\v2\x17.zankv.feed.v1.ConsumerR\tconsumers\x12\x18\n" +
 	"\ahistory\x18\n" +
-	" \x01(\x06R\ahistory\"\xca\x02\n" +
+	" \x01(\x06R\ahistory\"\xe0\x02\n" +
 	"\x0fSnapshotRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x122\n" +
@@ -2367,12 +2401,14 @@ const file_feed_proto_rawDesc = "" +
 	"\tlibraries\x18\b \x01(\bR\tlibraries\x12\x1d\n" +
 	"\n" +
 	"most_bytes\x187 \x01(\x04R\tmostBytes\x12\x1a\n" +
-	"\bcompress\x18\t \x01(\bR\bcompress\"\xb0\x01\n" +
+	"\bcompress\x18\t \x01(\bR\bcompress\x12\x14\n" +
+	"\x05start\x18\n" +
+	" \x01(\bR\x05start\"\xb0\x01\n" +
 	"\x10SnapshotResponse\x121\n" +
 	"\x04base\x18\x01 \x01(\v2\x1b.zankv.feed.v1.SnapshotBaseH\x00R\x04base\x121\n" +
 	"\x04rows\x18\x02 \x01(\v2\x1b.zankv.feed.v1.SnapshotRowsH\x00R\x04rows\x12.\n" +
 	"\x03end\x18\x03 \x01(\v2\x1a.zankv.feed.v1.SnapshotEndH\x00R\x03endB\x06\n" +
-	"\x04body\"\xe3\x05\n" +
+	"\x04body\"\x83\x06\n" +
 	"\fSnapshotBase\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1c\n" +
@@ -2394,7 +2430,10 @@ const file_feed_proto_rawDesc = "" +
 	"\x04gaps\x18\x0f \x03(\v2%.zankv.feed.v1.SnapshotBase.GapsEntryR\x04gaps\x12\x16\n" +
 	"\x06picked\x18\x10 \x01(\bR\x06picked\x12\x1c\n" +
 	"\tlibraries\x18\x11 \x03(\fR\tlibraries\x12\x18\n" +
-	"\aindexes\x18\x12 \x03(\fR\aindexes\x1a;\n" +
+	"\aindexes\x18\x12 \x03(\fR\aindexes\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x13 \x01(\rR\n" +
+	"partitions\x1a;\n" +
 	"\rHorizonsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x10R\x05value:\x028\x01\x1aK\n" +
@@ -2447,13 +2486,14 @@ const file_feed_proto_rawDesc = "" +
 	"\x13headroom_disk_bytes\x18\b \x01(\x03R\x11headroomDiskBytes\x12\x12\n" +
 	"\x04lost\x18\t \x01(\bR\x04lost\x12\x18\n" +
 	"\ahistory\x18\n" +
-	" \x01(\x06R\ahistory\"\x96\x02\n" +
+	" \x01(\x06R\ahistory\"\xac\x02\n" +
 	"\aProblem\x12/\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1b.zankv.feed.v1.Problem.KindR\x04kind\x12/\n" +
 	"\x06oldest\x18\x02 \x01(\v2\x17.zankv.feed.v1.PositionR\x06oldest\x12\x1c\n" +
 	"\taddresses\x18\x03 \x03(\tR\taddresses\x12\x18\n" +
 	"\aapplied\x18\x04 \x01(\x04R\aapplied\x12\x18\n" +
-	"\ahistory\x18\x05 \x01(\x06R\ahistory\"W\n" +
+	"\ahistory\x18\x05 \x01(\x06R\ahistory\x12\x14\n" +
+	"\x05grown\x18\x06 \x01(\x10R\x05grown\"W\n" +
 	"\x04Kind\x12\v\n" +
 	"\aINVALID\x10\x00\x12\r\n" +
 	"\tCOMPACTED\x10\x01\x12\r\n" +

@@ -1,0 +1,46 @@
+package feed
+
+import (
+	"fmt"
+
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cdc/feed/feedpb"
+)
+
+// StartSource is a Source that keeps its partition's first state for a while after a growth.
+type StartSource interface {
+	// OpenStart is OpenState for that state. It fails with ErrNoStart if the replica doesn't have it.
+	OpenStart() (StateReader, error)
+}
+
+// ErrNoStart means that a replica doesn't have its partition's first state. Another one may.
+var ErrNoStart error = &Error{Kind: Elsewhere, What: "feed: the replica doesn't keep the state at the growth"}
+
+// refuseOutgrown returns an error if a request starts in the partitions that the namespace had before it grew.
+func (s *subscription) refuseOutgrown(st *State) error {
+	g := st.Growth
+	if g == nil {
+		return nil
+	}
+	var start event.Position
+	switch from := s.req.From.(type) {
+	case *feedpb.SubscribeRequest_After:
+		start = from.After.GetPosition().Event()
+	case *feedpb.SubscribeRequest_At:
+		start = from.At.Event()
+	case *feedpb.SubscribeRequest_Time:
+		if from.Time < g.Time {
+			return outgrown(s.name(), "that time", st)
+		}
+	}
+	if g.Ended(start) {
+		return outgrown(s.name(), "position "+start.String(), st)
+	}
+	return nil
+}
+
+func outgrown(name, wanted string, st *State) *Error {
+	return &Error{Kind: Mismatch, History: st.History, Grown: st.Growth.Time,
+		What: fmt.Sprintf("feed %s: %s is from before %s, and its keys lie in other partitions: start each partition "+
+			"from a snapshot, or after %s if you have all earlier changes", name, wanted, st.Growth, st.Growth.Start)}
+}
