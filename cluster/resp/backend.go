@@ -83,6 +83,8 @@ type Namespace struct {
 	IndexOptions bool
 	// FollowsPrimary means that it has Sentinel's peers in other clusters (see standby.go).
 	FollowsPrimary bool
+	// Grown means that it has had fewer partitions.
+	Grown bool
 	// Deleted means that its partitions refuse all commands, until it is brought back or purged.
 	Deleted bool
 	// Password is the password for AUTH, for password.Matches. If it is empty, none is needed and any is accepted.

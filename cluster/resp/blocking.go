@@ -91,7 +91,7 @@ func (c *conn) block(t *target, spec *command.Spec, args [][]byte) {
 	if t.prefixed && t.ns.Password == "" {
 		w.open = t.ns.Name
 	}
-	if t.ns.standIn == nil || w.leaveUnused(t) {
+	for again := t.ns.standIn == nil || w.leaveUnused(t); again; again = w.followGrowth(t) {
 		apart := t.spread == spreadMany || c.leadsElsewhere(t)
 		if !apart || !(&spreadWait{wait: w, t: *t}).run() {
 			c.round.send(k)

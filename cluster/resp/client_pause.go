@@ -12,6 +12,7 @@ import (
 const (
 	hookMonitor = 1 << iota // a connection is in MONITOR
 	hookPause               // CLIENT PAUSE
+	hookGrowth              // see Holds
 )
 
 // setHook sets or clears a bit. The caller holds the lock of the state behind it.
@@ -23,15 +24,18 @@ func (s *Server) setHook(hook uint32, on bool) {
 	}
 }
 
-// hooks runs before each command: it waits for a pause to end and shows the command to monitors. A
+// hooks runs before each command: it waits for a pause or a hold to end, and shows the command to monitors. A
 // problem is the error to reply instead of running the command.
 func (c *conn) hooks(spec *command.Spec, args [][]byte) (problem string) {
 	hooked := c.srv.hooked.Load()
 	if hooked == 0 {
 		return ""
 	}
-	if hooked&hookPause != 0 && pausable(spec) {
-		c.awaitPause(c.tx.mayWrite(spec))
+	if hooked&(hookPause|hookGrowth) != 0 && pausable(spec) {
+		if hooked&hookPause != 0 {
+			c.awaitPause(c.tx.mayWrite(spec))
+		}
+		c.awaitHold(spec, args)
 		c.followUsers() // the client may have lost its rights meanwhile
 		if c.closing {
 			return "ERR the connection was closed while it was paused"
@@ -133,6 +137,7 @@ func (c *conn) awaitPause(write bool) {
 			return
 		}
 		c.round.finish()
+		c.working.Store(false)
 		c.flush()
 		c.meter.account()
 		c.rest()
@@ -147,7 +152,9 @@ func (c *conn) awaitPause(write bool) {
 		timer.Stop()
 		c.srv.stats.blocked.Add(-1)
 		c.resume()
+		c.working.Store(true)
 		c.meter.restart()
+		c.refresh()
 		if c.closing = c.closing || c.killed.Load() || c.out.broken != nil; c.closing {
 			return
 		}

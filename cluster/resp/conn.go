@@ -31,10 +31,12 @@ type conn struct {
 	gone        atomic.Bool            // the connection is closed
 	monitor     atomic.Bool            // MONITOR
 	tracking    tracking
-	described   *Replica             // REPLCONF
-	copying     atomic.Bool          // PSYNC
-	closing     bool                 // the connection ends after this round
-	until       time.Time            // when the client of a closing server must have sent its command
+	described   *Replica    // REPLCONF
+	copying     atomic.Bool // PSYNC
+	closing     bool        // the connection ends after this round
+	until       time.Time   // when the client of a closing server must have sent its command
+	working     atomic.Bool // a round is under way: see Holds.Quiet
+	spanned     spanned
 	killed      atomic.Bool          // CLIENT KILL
 	dismissed   atomic.Bool          // see Server.Dismiss
 	blocked     atomic.Pointer[wait] // the wait for which the connection counts as blocked, or nil
@@ -93,8 +95,10 @@ func (c *conn) serve() (idle bool) {
 func (c *conn) answer() bool {
 	for more := true; more; {
 		var err error
+		c.working.Store(true)
 		more, err = c.parse()
 		c.round.finish()
+		c.working.Store(false)
 		if err != nil {
 			c.protocolError(err)
 		}

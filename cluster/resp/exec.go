@@ -11,7 +11,18 @@ func runTransaction(c *conn, args [][]byte) (problem string) {
 		return execWithoutMulti
 	}
 	c.permitQueued()
-	if problem := c.prepareQueued(); problem != "" {
+	watching, problem := c.tx.followGrowth()
+	if !watching && !c.tx.dirty {
+		c.tx.end()
+		r := c.replies.begin()
+		r.NullArray()
+		c.replies.end(r)
+		return ""
+	}
+	if problem == "" {
+		problem = c.prepareQueued()
+	}
+	if problem != "" {
 		c.tx.end()
 		return execAbortFor + problem
 	}
@@ -22,6 +33,7 @@ func runTransaction(c *conn, args [][]byte) (problem string) {
 		}
 	}
 	at, watched := c.tx.assemble()
+	c.noteSpanningExec(at.ns, items, watched)
 	c.tx.end()
 	switch {
 	case dirty:

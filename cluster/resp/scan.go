@@ -44,12 +44,18 @@ func scanFrom(who *session, args [][]byte) (at *cursors.Cursor, problem string) 
 // resumed returns a copy of the cursor with an id, or begin itself for id 0.
 func resumed(who *session, id uint64, begin *cursors.Cursor) (at *cursors.Cursor, problem string) {
 	begin.Owner, begin.Namespace, begin.Cluster = who.id, who.mu.bound, who.kind == ClusterPort
+	if who.ns != nil {
+		begin.Partitions = who.ns.Partitions
+	}
 	if id == 0 {
 		return begin, ""
 	}
 	known := who.srv.cursors.Get(id)
 	if known == nil || known.Namespace != who.mu.bound || known.Cluster != begin.Cluster || known.Of != begin.Of || who.ns == nil || known.Partition >= who.ns.Partitions {
 		return nil, fmt.Sprintf("ERR unknown cursor %d: it was dropped, or another node gave it; begin again with 0", id)
+	}
+	if known.Of == 0 && known.Partitions != begin.Partitions { // the namespace has grown, and SCAN may repeat keys
+		return begin, ""
 	}
 	at = new(cursors.Cursor)
 	*at = *known

@@ -90,7 +90,7 @@ func (s *tableScan) postpone(rd *round) {
 	time.Sleep(postponeFor)
 	var r command.Reply
 	r.Array(2)
-	r.Bulk(appendTableCursor(nil, s.at, s.full))
+	r.Bulk(s.cursor(s.at))
 	r.Array(0)
 	rd.replies.raw(r.Buf)
 }

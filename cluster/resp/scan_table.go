@@ -3,6 +3,7 @@ package resp
 import (
 	"bytes"
 	"encoding/base64"
+	"slices"
 	"strconv"
 
 	"github.com/zankv/zankv/cluster/command"
@@ -10,6 +11,7 @@ import (
 
 const (
 	badScanCursor   = "ERR invalid scan cursor"
+	outgrownCursor  = badScanCursor + ": the namespace has grown since the scan began; begin again"
 	tooManyScanJobs = "too much scan job"
 	// defaultTableCount is the default COUNT of a table scan.
 	defaultTableCount = 100
@@ -139,8 +141,17 @@ func (s *tableScan) parse(who *session, spec *command.Spec, args [][]byte, arg [
 func (s *tableScan) choosePartitions(who *session, text []byte) (problem string) {
 	if s.begins = len(text) == 0; !s.begins {
 		var ok bool
-		if s.at, ok = parseTableCursor(text, s.ns.Partitions, s.full); !ok {
+		if s.at, ok = parseTableCursor(text, s.ns.Partitions+1, s.full); !ok {
 			return badScanCursor
+		}
+		n := len(s.at) - 1
+		switch marked := s.at[n].partition == s.ns.Partitions; {
+		case s.ns.Grown && !marked:
+			return outgrownCursor
+		case marked && (!s.ns.Grown || n == 0):
+			return badScanCursor
+		case marked:
+			s.at = s.at[:n]
 		}
 		return ""
 	}
@@ -150,6 +161,15 @@ func (s *tableScan) choosePartitions(who *session, text []byte) (problem string)
 		}
 	}
 	return ""
+}
+
+// cursor returns the cursor for the unfinished partitions. In a namespace that has grown, it ends with the number
+// after the last partition. So a cursor of fewer partitions can be told apart.
+func (s *tableScan) cursor(left []partitionCursor) []byte {
+	if s.ns.Grown && len(left) > 0 {
+		left = append(slices.Clip(left), partitionCursor{partition: s.ns.Partitions})
+	}
+	return appendTableCursor(nil, left, s.full)
 }
 
 // line returns the command for a partition. COUNT is divided among the partitions.
@@ -208,7 +228,7 @@ func (s *tableScan) page(all *call, size int) []byte {
 	}
 	r := command.Reply{Buf: make([]byte, 0, 2*size+64)}
 	r.Array(2)
-	r.Bulk(appendTableCursor(nil, left, s.full))
+	r.Bulk(s.cursor(left))
 	r.Array(n)
 	for _, part := range all.parts {
 		r.Buf = append(r.Buf, part.rest...)

@@ -54,6 +54,8 @@ type Server struct {
 	latency   latency
 	monitors  monitors
 	paused    pause
+	holds     Holds
+	spanning  Spanning
 	hooked    atomic.Uint32 // see hooks
 	rates     rates
 	peak      peak
@@ -100,7 +102,7 @@ func New(opt Options) (*Server, error) {
 	s.stats.init()
 	s.settings.init(&opt)
 	s.applySettings()
-	s.paused.changed = make(chan struct{})
+	s.paused.changed, s.holds.srv = make(chan struct{}), s
 	s.cursors.Init(opt.MaxCursors, s.tableBytes())
 	s.tracked.most = s.tableBytes()
 	s.mu.conns = make(map[uint64]*conn)

@@ -20,9 +20,10 @@ type Cursor struct {
 	Owner     uint64 // the connection that made it; any connection may use it
 	Namespace string
 	Cluster   bool // made on a cluster port, so it covers only the partitions led here
-	Partition int
-	Of        uint64 // for a scan of elements: its command and key (see Table.Of); 0 for SCAN
-	From      []byte
+	// Partition is one of so many Partitions.
+	Partition, Partitions int
+	Of                    uint64 // for a scan of elements: its command and key (see Table.Of); 0 for SCAN
+	From                  []byte
 }
 
 // entry is a cursor with its elements in the two lists.

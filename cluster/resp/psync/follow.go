@@ -82,7 +82,7 @@ func (s *Source) changes(ctx context.Context, l *link, p *part) error {
 			return err
 		}
 		if item.Event != nil {
-			if buf, err = transaction(buf, item.Event, p.alone, l.server); err != nil {
+			if buf, err = transaction(buf, item.Event, p.partitions == 1, l.server); err != nil {
 				return fmt.Errorf("event %s: %w", item.Stamp.Position, err)
 			}
 		}

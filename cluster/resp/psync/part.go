@@ -29,10 +29,10 @@ type partID struct {
 // part is a partition of a database.
 type part struct {
 	partID
-	namespace string   // the database's
-	nodes     []string // those with replicas
-	alone     bool     // it is the whole database
-	from      feed.From
+	namespace  string   // the database's
+	nodes      []string // those with replicas
+	partitions uint32   // of the namespace
+	from       feed.From
 }
 
 func (p *part) String() string { return fmt.Sprintf("partition %s-%d", p.namespace, p.partition) }
@@ -47,7 +47,7 @@ func (s *Source) parts(ctx context.Context, namespace string, databases ...int) 
 		}
 		for _, p := range partitions {
 			one := &part{
-				partID: partID{number, p.Number}, namespace: name, nodes: p.Replicas, alone: len(partitions) == 1,
+				partID: partID{number, p.Number}, namespace: name, nodes: p.Replicas, partitions: uint32(len(partitions)),
 				from: feed.AfterPosition(event.Position{}),
 			}
 			if len(p.Replicas) == 0 {

@@ -204,7 +204,7 @@ func (s *Source) partition(ctx context.Context, p *part, w *writer) (base feed.S
 		return base, err
 	}
 	in, err := feed.OpenSnapshot(ctx, feed.SnapshotConfig{
-		Nodes: p.nodes, Namespace: p.namespace, Partition: p.partition, AtLeast: least,
+		Nodes: p.nodes, Namespace: p.namespace, Partition: p.partition, Partitions: p.partitions, AtLeast: least,
 		Libraries: p.partition == 0, GiveUp: giveUp, Dial: s.dial, Logger: s.logger,
 	})
 	if err != nil {
