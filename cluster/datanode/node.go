@@ -19,6 +19,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/datanode/internal/frontend"
 	"github.com/zankv/zankv/cluster/datanode/internal/georep"
+	"github.com/zankv/zankv/cluster/datanode/internal/growth"
 	"github.com/zankv/zankv/cluster/datanode/internal/handover"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
@@ -68,6 +69,7 @@ type Node struct {
 	backend    *frontend.Backend
 	admin      *admin.API
 	keeper     *lifecycle.Keeper
+	growth     *growth.Service
 	reclaimer  *disk.Reclaimer
 	handover   *handover.Mover
 	health     *monitor.Health

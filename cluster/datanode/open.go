@@ -23,6 +23,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/datanode/internal/frontend"
 	"github.com/zankv/zankv/cluster/datanode/internal/georep"
+	"github.com/zankv/zankv/cluster/datanode/internal/growth"
 	"github.com/zankv/zankv/cluster/datanode/internal/handover"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
@@ -215,6 +216,10 @@ func (n *Node) openReplicas() (err error) {
 	if err != nil {
 		return err
 	}
+	n.growth = growth.New(growth.Options{
+		ID: n.id, DataDir: o.DataDir, LogOnly: o.SyncRole != nil, Meta: n.known, Table: n.table, Front: n.front,
+		Feeds: n.feeds, Space: n.space, Logger: o.Logger,
+	})
 	n.cache = store.NewCache(int(o.Memory.RowCache), int(o.Memory.Loans.RowCache))
 	n.large = partition.NewLargeWrites(o.Guard)
 	n.cache.LimitRankings(o.Memory.Rankings)

@@ -75,6 +75,7 @@ func (n *Node) routes() http.Handler {
 	n.known.Routes(mux)
 	n.users.Routes(mux)
 	n.keeper.Routes(mux)
+	n.growth.Routes(mux)
 	n.feeds.Routes(mux)
 	n.roles.Routes(mux)
 	n.roles.Switches.Routes(mux)

@@ -3,7 +3,6 @@ package datanode
 import (
 	"time"
 
-	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/datanode/internal/admin"
 	"github.com/zankv/zankv/cluster/datanode/internal/frontend"
 	"github.com/zankv/zankv/cluster/meta"
@@ -35,10 +34,11 @@ func (h replicaHost) ReplicaOptions(m *meta.Namespace, number int) partition.Opt
 	}
 }
 
-// NamesKeys reports whether a client or a changefeed needs each removed key of a namespace by name.
+// NamesKeys reports whether a client or a changefeed needs each removed key of a namespace by name. So does a
+// growth, whose copies would be counted again after each range.
 func (n *Node) namesKeys(name string) bool {
 	ns := n.table.Lookup(name)
-	return ns != nil && n.front.Followed(&ns.Config) || n.feeds.NamesKeys(name)
+	return ns != nil && (n.front.Followed(&ns.Config) || ns.Meta.Growing.Partitions != 0) || n.feeds.NamesKeys(name)
 }
 
 // Settings returns the settings for a namespace's replicas: the node's, overridden by those that
@@ -49,7 +49,7 @@ func (h replicaHost) Settings(m *meta.Namespace) partition.Settings {
 		Retention: h.n.opts.Retention, Replication: h.n.opts.Replication,
 		// A node that joins after the cluster has switched to a format that it doesn't know still writes
 		// events that it can read.
-		EventFormat: byte(min(m.EventFormat, event.SwitchFormat)),
+		EventFormat: byte(min(m.EventFormat, meta.NewestFormat)), Withdrawn: m.Growing.Withdrawn(),
 	}
 	s.Replication.Policy, s.LocalDeletion = policyOf(m), m.LocalDeletion()
 	if m.TombstoneSeconds > 0 {

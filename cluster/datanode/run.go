@@ -67,7 +67,7 @@ func (n *Node) loops() []func(context.Context) error {
 		n.gate.Run, n.auth.Rules.Watch,
 		n.space.Run, n.latency.Probe, n.reclaimer.KeepLog, n.reclaimer.ReclaimLog, n.reclaimer.ReclaimStores,
 		n.feeds.RunChangefeeds, n.feeds.KeepChildFeeds, n.roles.Inherit, n.roles.Switches.Run,
-		n.clusters.Run, n.primary.Run,
+		n.clusters.Run, n.primary.Run, n.growth.Run,
 		n.admin.Scrubs.Run, func(ctx context.Context) error { n.admin.Optimizer.Run(ctx); return nil },
 		n.health.Run, n.health.WatchEtcd, n.clocks.Run,
 		func(ctx context.Context) error { return n.backend.WatchLeaders(ctx, n.front) },

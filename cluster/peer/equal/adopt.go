@@ -138,7 +138,7 @@ func confirm(ctx context.Context, source *Cluster, namespace, peer string) ([]*r
 func adopt(ctx context.Context, target *Cluster, source *Sums, cut store.Partitioning, from *AdoptedPlace, life *replaypb.ConfirmResponse) error {
 	sender := &replaypb.Sender{
 		Cluster: source.Cluster, Namespace: source.Namespace, Partition: from.Partition, Partitions: uint32(len(source.Partitions)), Hash: source.Hash,
-		History: life.GetHistory(), Born: life.GetBorn(),
+		History: life.GetHistory(), Born: life.GetBorn(), TargetPartitions: cut.Partitions,
 	}
 	sharing := source.Cut().Sharing(from.Partition, cut)
 	err := each(ctx, int(sharing.Count), func(ctx context.Context, i int) error {

@@ -75,7 +75,7 @@ func (c *call) begin(h *replaypb.Header) (err error) {
 		return err
 	}
 	c.header = h
-	c.target, err = c.server.leading(h.Namespace, h.Partition)
+	c.target, err = c.server.receiving(h.Namespace, h.Partition, h.Sender)
 	return err
 }
 

@@ -120,6 +120,22 @@ func (s *Server) leading(namespace string, number uint32) (*led, error) {
 	return &led{Target: t, server: s, namespace: namespace, number: number}, nil
 }
 
+// receiving is leading for a sender's call. It refuses a sender that divides the keys as they were before a growth.
+func (s *Server) receiving(namespace string, number uint32, from *replaypb.Sender) (*led, error) {
+	t, err := s.leading(namespace, number)
+	if err != nil {
+		return nil, err
+	}
+	if d, ok := t.Target.(Divided); ok {
+		if partitions, grown := d.Divided(); grown && from.GetTargetPartitions() != partitions {
+			return nil, problem.New(problem.Unknown, "replay: namespace %s has grown to %d partitions, and the sender "+
+				"doesn't know it: a syncer continues by itself, unless its release is before 1.2.0",
+				clean(namespace), partitions)
+		}
+	}
+	return t, nil
+}
+
 func (s *Server) elsewhere(namespace string, number uint32, leader, why string) error {
 	next := "nobody is known to: ask again"
 	if leader != "" {
@@ -162,7 +178,7 @@ func (s *Server) place(namespace string, number uint32, pb *replaypb.Sender, cal
 	if err != nil {
 		return nil, s.answer(err)
 	}
-	t, err := s.leading(namespace, number)
+	t, err := s.receiving(namespace, number, pb)
 	if err != nil {
 		return nil, s.answer(err)
 	}
@@ -281,9 +297,13 @@ func (s *Server) Confirm(ctx context.Context, req *replaypb.ConfirmRequest) (*re
 	if !ok {
 		return nil, s.answer(t.problem(partition.ErrClosed))
 	}
+	var partitions uint32
+	if d, ok := t.Target.(Divided); ok {
+		partitions, _ = d.Divided()
+	}
 	return &replaypb.ConfirmResponse{
 		Since: positionPB(since), Applied: positionPB(at.Applied), Time: at.Clock, History: uint64(at.History), Born: at.Born,
-		Origins: originsPB(&status.Origins),
+		Origins: originsPB(&status.Origins), Partitions: partitions,
 	}, nil
 }
 

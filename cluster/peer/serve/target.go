@@ -26,6 +26,11 @@ type Directory interface {
 	Target(namespace string, partition uint32) (t Target, leader string, err error)
 }
 
+// Divided is a Target that knows its namespace's partition count, and whether it has had fewer.
+type Divided interface {
+	Divided() (partitions uint32, grown bool)
+}
+
 // Target is a replica of a partition, with the methods and errors of partition.Replica. Only the
 // leader can serve the methods other than Leading, State, ReplicationStatus and Conflicts.
 type Target interface {

@@ -46,8 +46,9 @@ var httpRules = access.Table{
 
 	"POST /kv/delrange/{namespace}/{table}": ownData,
 
-	"GET /tls":            access.Members,
-	"POST /health/driver": access.Members,
+	"GET /tls":                                   access.Members,
+	"POST /health/driver":                        access.Members,
+	"GET /growth/{namespace}":                    access.Members,
 	"POST /cluster/scrub/{partition}/replica":    access.Members,
 	"POST /cluster/indexes/{namespace}/complete": access.Members,
 
@@ -59,6 +60,7 @@ var httpRules = access.Table{
 	"POST /cluster/time/repair/{partition}":     access.MemberChanges,
 	"POST /cluster/indexes/{namespace}":         access.MemberChanges,
 	"DELETE /cluster/indexes/{namespace}":       access.MemberChanges,
+	"POST /growth/{namespace}/{step}":           access.MemberChanges,
 	"POST /switch/{partition}":                  access.MemberChanges,
 	"POST /synceronly/{partition}":              access.MemberChanges,
 

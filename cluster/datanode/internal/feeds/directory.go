@@ -16,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
+	"github.com/zankv/zankv/cluster/store"
 )
 
 // directory gives the feed's server this node's replicas.
@@ -109,9 +110,19 @@ func (s source) State() (feed.State, error) {
 		return feed.State{}, err
 	}
 	return feed.State{
-		Applied: state.Applied, Names: state.Clusters, Oldest: oldest, History: state.History,
+		Applied: state.Applied, Names: state.Clusters, Oldest: oldest, History: state.History, Growth: s.growth(&state),
 		Head: feed.Mark{Index: state.Applied.Index, LastEvent: state.LastEvent, Chain: state.Chain},
 	}, nil
+}
+
+// growth returns the growth that the partition's log begins with, or nil.
+func (s source) growth(state *store.State) *event.Growth {
+	if ns := s.feeds.o.Table.Lookup(replicas.PartitionID(s.Name()).Namespace); ns != nil {
+		if g := ns.Meta.LastGrowth(); g != nil && state.Applied.Index >= g.Start.Index {
+			return &g.Growth
+		}
+	}
+	return nil
 }
 
 // oldest returns the mark at the log's beginning. A truncation between the two calls can outdate
@@ -176,6 +187,15 @@ func (s source) OpenState(afterKey []byte, full bool) (feed.StateReader, error) 
 	return stateReader{r}, nil
 }
 
+// OpenStart implements feed.StartSource.
+func (s source) OpenStart() (feed.StateReader, error) {
+	r, err := s.Replica.OpenStart()
+	if errors.Is(err, partition.ErrNoStart) {
+		return nil, feed.ErrNoStart
+	}
+	return stateReader{r}, err
+}
+
 // stateReader gives the feed's server a replica's snapshot.
 type stateReader struct{ *partition.StateReader }
 
@@ -184,7 +204,7 @@ func (r stateReader) Cut() feed.Cut {
 	s := r.State()
 	return feed.Cut{
 		Applied: s.Applied, LastEvent: s.LastEvent, Chain: s.Chain, Names: s.Clusters, Wall: s.Wall, Time: s.Clock, Keys: uint64(max(s.Keys, 0)),
-		Horizons: r.Horizons(), Gaps: r.Gaps(), History: s.History, Born: s.Born,
+		Horizons: r.Horizons(), Gaps: r.Gaps(), History: s.History, Born: s.Born, Partitions: r.Partitions(),
 	}
 }
 

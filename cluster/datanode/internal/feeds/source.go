@@ -264,7 +264,7 @@ func (s *nearStream) linger(ctx context.Context) error {
 
 // give converts the replica's item, and stores the position to continue from.
 func (s *nearStream) give(i *feed.Item) *changefeed.Item {
-	s.item = changefeed.Item{Event: i.Event, Stamp: i.Stamp, Names: i.Names, Position: i.Bookmark}
+	s.item = changefeed.Item{Event: i.Event, Stamp: i.Stamp, Names: i.Names, Position: i.Bookmark, Sealed: i.Sealed}
 	if i.Event == nil {
 		s.item.Time = i.ServerTime.UnixNano()
 	} else {

@@ -73,7 +73,7 @@ func (d replayDirectory) Target(name string, number uint32) (serve.Target, strin
 		return nil, leader, nil
 	}
 	cut := store.Partitioning{Hash: here.Meta.PartitionHash, Partitions: uint32(len(here.Replicas))}
-	return target{r, number, cut}, leader, nil
+	return target{r, number, cut, here.Config.Grown}, leader, nil
 }
 
 // Topology implements serve.Directory.
@@ -152,7 +152,11 @@ type target struct {
 	*partition.Replica
 	number uint32
 	cut    store.Partitioning
+	grown  bool
 }
+
+// Divided implements serve.Divided.
+func (t target) Divided() (partitions uint32, grown bool) { return t.cut.Partitions, t.grown }
 
 // owns checks that mutations are for keys of this partition. A sender may still use the partition
 // count of an earlier namespace of the same name, and would put keys where no client looks for

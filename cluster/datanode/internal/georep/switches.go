@@ -123,6 +123,8 @@ type family struct {
 	cut    store.Partitioning
 	ids    []meta.PartitionID // partition 0 of the namespace comes first
 	within time.Duration
+	// growing excludes a planned switch, because a grant names the histories of both clusters. A failover goes on.
+	growing bool
 }
 
 // family returns false if the name is that of no namespace, or of a database.
@@ -134,7 +136,7 @@ func (s *Switches) family(name string, within time.Duration) (*family, bool) {
 	}
 	ids, err := metacache.PartitionsNamed(view, name)
 	cut := store.Partitioning{Hash: ns.PartitionHash, Partitions: uint32(len(ns.Partitions))}
-	return &family{s, name, cut, ids, within}, err == nil
+	return &family{s, name, cut, ids, within, ns.Growing.Partitions != 0}, err == nil
 }
 
 func (f *family) serve(ctx context.Context, ask nodeapi.Switch) (result nodeapi.Switched) {
@@ -144,6 +146,9 @@ func (f *family) serve(ctx context.Context, ask nodeapi.Switch) (result nodeapi.
 		result.Side = f.side(f.askWithDatabases(ctx, f.ids, f.within, false, always(request{Whole: true})))
 	case !f.records(f.name):
 		err = primacy.ErrUnrecorded
+	case f.growing && (ask.Await != nil || ask.Call.Kind == primacy.Begin):
+		err = fmt.Errorf("namespace %s of %s is growing: wait for that, or run placedriver ctl namespace grow %s --abort",
+			f.name, f.cluster, f.name)
 	case ask.Await != nil:
 		result.Side, result.Lag = f.await(ctx, ask.Await)
 	default:

@@ -166,7 +166,7 @@ func (k *Keeper) holdsAll(ns *replicas.Namespace, nv *meta.NamespaceView) bool {
 }
 
 // founders returns the voters with which a replica without a state founds its group, or nil if it has to
-// join. A group's first voters have the raft ids from 1 on.
+// join. A group's first voters have the raft ids from 1 on. In a namespace that has grown, only a copy founds one.
 func (k *Keeper) founders(ns *replicas.Namespace, p *meta.Placement) (voters []uint64) {
 	if !p.Has(k.o.ID) {
 		return nil
@@ -174,7 +174,7 @@ func (k *Keeper) founders(ns *replicas.Namespace, p *meta.Placement) (voters []u
 	if len(p.RaftIDs) == 1 && k.o.Rejoin.acceptsLoss() {
 		return []uint64{p.RaftIDs[k.o.ID]}
 	}
-	if _, isNew := k.past.look(ns.Meta.MinGID, p.Partition.Number); !isNew {
+	if _, isNew := k.past.look(ns.Meta.MinGID, p.Partition.Number); !isNew || ns.Meta.LastGrowth() != nil {
 		return nil
 	}
 	for _, node := range p.Nodes {

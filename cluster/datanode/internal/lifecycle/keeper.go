@@ -29,6 +29,9 @@ type Keeper struct {
 	Rebuilds *Rebuilds
 	removals *removals
 	past     pastGroups
+	// unbroken has the magic codes of the namespaces that this process has served until they grew. Only
+	// followPlacement changes it, while it opens no replica.
+	unbroken map[int64]bool
 }
 
 // Open continues the removals that a crash interrupted. It opens no replica yet, and must be called
@@ -37,7 +40,7 @@ func Open(o Options) (*Keeper, error) {
 	s := &shared{o: o}
 	s.stores.init(o.OpenEngine)
 	k := &Keeper{
-		shared: s, removals: &removals{shared: s},
+		shared: s, removals: &removals{shared: s}, unbroken: map[int64]bool{},
 		Rebuilds: &Rebuilds{shared: s, wake: make(chan struct{}, 1), byGroup: map[uint64]*rebuild{}},
 	}
 	k.openPastGroups()
@@ -64,7 +67,7 @@ func (k *Keeper) followPlacement(ctx context.Context) error {
 	defer cancel()
 	for view := range k.Rebuilds.viewsToFollow(ctx) {
 		before := k.o.Table.Generation()
-		if err := purger.follow(ctx, view); err != nil {
+		if err := errors.Join(purger.retire(view), purger.follow(ctx, view)); err != nil {
 			return err
 		}
 		served := k.route(view)
@@ -91,13 +94,13 @@ func (k *Keeper) route(view *meta.View) map[*replicas.Namespace]*meta.NamespaceV
 			continue
 		}
 		was := k.o.Table.Lookup(nv.Name)
-		ns := k.o.Table.Put(withHomeLock(view, &nv.Namespace))
+		ns := k.o.Table.Put(withHome(view, &nv.Namespace))
 		if ns == nil {
 			k.refuseReplica(nv.Name,
 				fmt.Errorf("%w: this node still serves it, until it is restarted", errOtherNamespace))
 			continue
 		}
-		if was != nil && was != ns {
+		if was != nil && was != ns && was.Meta.MagicCode == ns.Meta.MagicCode {
 			k.takeSettings(was, ns)
 		}
 		served[ns] = nv
@@ -192,6 +195,7 @@ func (k *Keeper) openReplica(ns *replicas.Namespace, number int, p *meta.Placeme
 	o := k.o.Host.ReplicaOptions(&ns.Meta, number)
 	k.place(&o, ns, p)
 	o.Voters, o.Preferred = k.founders(ns, p), p.Nodes[0] == k.o.ID
+	o.Founding = k.founding(&ns.Meta, number)
 	o.StoreTurns, o.RecoverIn = k.storeTurns(&ns.Meta, recoverIn), recoverIn
 	o.OnLeadership = func(l multiraft.Leadership) { k.noteLeadership(&ns.Meta, id, l) }
 	o.OnDamage, o.Replaceable = k.Rebuilds.poke, func() bool { return k.Rebuilds.replaceable(id) }
@@ -272,16 +276,15 @@ func (k *Keeper) noteLeadership(ns *meta.Namespace, id meta.PartitionID, l multi
 	k.o.Meta.Announcer.Announce(ns, meta.Leader{Partition: id, Node: k.o.ID, Term: l.Term})
 }
 
-// withHomeLock returns a namespace's settings. A database is locked while its home namespace is, even if it was
-// created during that change or the change broke off.
-func withHomeLock(view *meta.View, ns *meta.Namespace) *meta.Namespace {
-	home := view.Namespaces[database.Home(ns.Name, ns.Database)]
-	if ns.DefaultOff() || home == nil || !home.DefaultOff() {
-		return ns
+// withHome returns a namespace's settings. A database grows with its home namespace. It is locked while that is, even
+// if it was created during that change or the change broke off.
+func withHome(view *meta.View, ns *meta.Namespace) *meta.Namespace {
+	own, home := *ns, view.Namespaces[database.Home(ns.Name, ns.Database)]
+	own.Growing = view.Growing(ns)
+	if !ns.DefaultOff() && home != nil && home.DefaultOff() {
+		own.SwitchDefault(true, home.Password)
 	}
-	locked := *ns
-	locked.SwitchDefault(true, home.Password)
-	return &locked
+	return &own
 }
 
 // takeSettings passes a namespace's changed settings to its replicas.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -48,14 +49,14 @@ func (p *purger) follow(ctx context.Context, view *meta.View) error {
 		return err
 	}
 	for _, order := range due {
-		err := p.purge(order, folders)
-		if err == nil {
-			err = p.k.removals.notePurged(order.MagicCode)
-		}
+		had, err := p.purge(order, p.k.o.Table.Remove(order), folders)
 		if err != nil {
 			return fmt.Errorf("delete the data of namespace %s, which was deleted for good: %w", order.Name, err)
 		}
-		p.k.past.forget(order.MinGID)
+		if had > 0 {
+			p.k.o.Logger.Info("this node's data of a namespace that was deleted for good is deleted",
+				"namespace", order.Name, "partitions", had)
+		}
 		p.done[order.MagicCode] = true
 		p.confirming.Go(func() { p.confirm(ctx, order) })
 	}
@@ -100,14 +101,14 @@ func (rm *removals) notePurged(magic int64) error {
 	return datadir.WriteSealed(rm.o.DataDir, purgedFile, text.String())
 }
 
-func (p *purger) purge(order *meta.Purge, folders []datadir.PartitionFolder) error {
+// purge closes and deletes a namespace's replicas, and returns their number. served may be nil.
+func (p *purger) purge(order *meta.Purge, served *replicas.Namespace, folders []datadir.PartitionFolder) (int, error) {
 	dirs := map[int]string{}
 	for _, f := range folders {
 		if f.Magic == order.MagicCode && f.ID.Namespace == order.Name {
 			dirs[f.ID.Number] = f.Dir
 		}
 	}
-	served := p.k.o.Table.Remove(order)
 	var group errgroup.Group
 	group.SetLimit(openAtOnce)
 	for number := range order.Partitions {
@@ -119,14 +120,14 @@ func (p *purger) purge(order *meta.Purge, folders []datadir.PartitionFolder) err
 		})
 	}
 	if err := group.Wait(); err != nil {
-		return err
+		return 0, err
 	}
 	p.k.o.Rejoin.quarantine.purgeKept(order.Name)
-	if len(dirs) > 0 {
-		p.k.o.Logger.Info("this node's data of a namespace that was deleted for good is deleted",
-			"namespace", order.Name, "partitions", len(dirs))
+	if err := p.k.removals.notePurged(order.MagicCode); err != nil {
+		return 0, err
 	}
-	return nil
+	p.k.past.forget(order.MinGID)
+	return len(dirs), nil
 }
 
 // delete deletes a closed replica's folder, if it has one, and its group's part of the log.

@@ -67,6 +67,15 @@ func (k *Cache) correctNamespace(ctx context.Context, c *correction) error {
 	if c.missing {
 		return k.putBack(ctx, c)
 	}
+	if c.outgrown {
+		return k.ReplaceNamespaces(ctx, c.ns.Name, func(v *meta.View) ([]meta.Successor, error) {
+			next := meta.Successor{Namespace: c.ns.Namespace, Placements: placementsOf(c.ns)}
+			if stored := v.Namespaces[next.Name]; stored != nil {
+				next.Namespace = meta.Regrown(&stored.Namespace, &c.ns.Namespace)
+			}
+			return []meta.Successor{next}, nil
+		})
+	}
 	_, err := k.Update(ctx, c.ns.Name, func(ns *meta.Namespace) error {
 		if ns.MagicCode != c.ns.MagicCode {
 			return fmt.Errorf("namespace %s: %w: it was created again", ns.Name, meta.ErrStale)
@@ -99,14 +108,18 @@ func (k *Cache) putBack(ctx context.Context, c *correction) error {
 			return err
 		}
 	}
-	placements := make([]meta.Placement, len(c.ns.Partitions))
-	for i := range placements {
-		placements[i] = c.ns.Partitions[i].Placement.Clone()
-	}
-	if err := k.RestoreNamespace(ctx, c.ns.Namespace, placements); !errors.Is(err, meta.ErrExists) {
+	if err := k.RestoreNamespace(ctx, c.ns.Namespace, placementsOf(c.ns)); !errors.Is(err, meta.ErrExists) {
 		return err
 	}
 	return nil
+}
+
+func placementsOf(ns *meta.NamespaceView) []meta.Placement {
+	placements := make([]meta.Placement, len(ns.Partitions))
+	for i := range placements {
+		placements[i] = ns.Partitions[i].Placement.Clone()
+	}
+	return placements
 }
 
 // RefuseStale returns an error if the store has older metadata of a namespace than this node. A

@@ -62,7 +62,8 @@ func findLost(dir string, v *meta.View) ([]lostNamespace, error) {
 	found := map[string]*lostNamespace{}
 	for _, f := range folders {
 		name := f.ID.Namespace
-		if ns := v.Namespaces[name]; ns != nil && ns.MagicCode == f.Magic || v.Purged(f.Magic) != nil {
+		if ns := v.Namespaces[name]; ns != nil && (ns.MagicCode == f.Magic || ns.Replaces(f.Magic)) ||
+			v.Purged(f.Magic) != nil {
 			continue
 		}
 		l := found[name]

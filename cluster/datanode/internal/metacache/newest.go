@@ -20,6 +20,8 @@ type correction struct {
 	partitions []int
 	// missing means that the store lacks the whole namespace, purged that it has an order to delete it.
 	missing, purged bool
+	// outgrown means that the store has the namespace as it was before it grew.
+	outgrown bool
 }
 
 // recollection holds the newest metadata that this node has seen, so that an older view from the
@@ -39,7 +41,7 @@ func (m *recollection) combine(stored *meta.View, lost map[string]savedNamespace
 	aside := (&savedView{Namespaces: lost}).view().Namespaces
 	recall := func(name string, magic int64) *meta.NamespaceView {
 		for _, from := range []map[string]*meta.NamespaceView{m.known.Namespaces, aside} {
-			if ns := from[name]; ns != nil && ns.MagicCode == magic {
+			if ns := from[name]; ns != nil && (ns.MagicCode == magic || ns.Replaces(magic)) {
 				return ns
 			}
 		}
@@ -54,7 +56,7 @@ func (m *recollection) combine(stored *meta.View, lost map[string]savedNamespace
 		} else {
 			c = m.combineNamespace(ns, recall(name, ns.MagicCode), stored.Revision)
 		}
-		if v.Namespaces[name] = c.ns; c.settings || len(c.partitions) > 0 {
+		if v.Namespaces[name] = c.ns; c.settings || c.outgrown || len(c.partitions) > 0 {
 			behind[name] = c
 		}
 	}
@@ -86,6 +88,12 @@ func (m *recollection) combine(stored *meta.View, lost map[string]savedNamespace
 // combineNamespace combines a namespace of the store with what was known of it, which may be nil. A
 // placement's revision changes exactly if its content does: a restored store uses revisions again.
 func (m *recollection) combineNamespace(stored, known *meta.NamespaceView, revision int64) (c correction) {
+	if known != nil && known.Replaces(stored.MagicCode) {
+		grown := &meta.NamespaceView{Namespace: meta.Regrown(&stored.Namespace, &known.Namespace), Partitions: known.Partitions}
+		c = m.combineNamespace(grown, known, revision)
+		c.outgrown = true
+		return c
+	}
 	if known == nil || len(known.Partitions) != len(stored.Partitions) {
 		return correction{ns: stored}
 	}

@@ -107,24 +107,25 @@ func (t *Table) Serves(ctx context.Context, name string) error {
 }
 
 // Put updates the table to a namespace's metadata and returns the namespace. It returns nil if an
-// earlier namespace of the same name is still served.
+// earlier namespace of the same name is still served. One that it has grown out of must have no replicas left.
 func (t *Table) Put(m *meta.Namespace) *Namespace {
 	t.writing.Lock()
 	defer t.writing.Unlock()
 	old := t.current.Load()
-	if ns := old.byName[m.Name]; ns != nil && ns.Meta.MagicCode != m.MagicCode {
+	was := old.byName[m.Name]
+	if was != nil && was.Meta.MagicCode != m.MagicCode && !m.Replaces(was.Meta.MagicCode) {
 		return nil
 	}
-	config := frontConfig(m)
-	if ns := old.byName[m.Name]; ns != nil && reflect.DeepEqual(&ns.Meta, m) {
-		return ns
+	if was != nil && reflect.DeepEqual(&was.Meta, m) {
+		return was
 	}
-	config.Users = loadUsers(m, old.byName[m.Name])
+	config := frontConfig(m)
+	config.Users = loadUsers(m, was)
 	ns := &Namespace{
 		Config: config, Meta: *m, Replicas: make([]atomic.Pointer[partition.Replica], m.Partitions),
 		Followed: make([]int64, m.Partitions),
 	}
-	if was := old.byName[m.Name]; was != nil {
+	if was != nil && was.Meta.MagicCode == m.MagicCode {
 		for i := range was.Replicas {
 			ns.Replicas[i].Store(was.Replicas[i].Load())
 		}
@@ -168,7 +169,7 @@ func frontConfig(m *meta.Namespace) resp.Namespace {
 		ReadQuorum: m.ReadMode == meta.ReadQuorum, Unsynced: m.OptimizedFsync, RefuseCrossSlot: m.RefuseCrossSlot,
 		Deleted: m.Deleted(), SDKRouting: m.SDKRouting, Indexes: m.EventFormat >= event.IndexFormat,
 		IndexOptions: m.EventFormat >= event.IndexOptionsFormat, FollowsPrimary: m.SentinelPeers != "",
-		MagicCode: m.MagicCode, DefaultOff: m.DefaultOff(), OwnPassword: m.OwnPassword() != "",
+		MagicCode: m.MagicCode, Grown: m.LastGrowth() != nil, DefaultOff: m.DefaultOff(), OwnPassword: m.OwnPassword() != "",
 	}
 }
 

@@ -1,0 +1,71 @@
+package growth
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
+	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
+	"github.com/zankv/zankv/cluster/partition"
+)
+
+var remedies = map[error]string{
+	partition.ErrSwitching: "finish it with zankv-repair switchover, or end it with --abort",
+	partition.ErrImporting: "end it with zankv-cdc import --cutover or --abort",
+	partition.ErrSyncing:   "wait until zankv-repair status shows that it is complete",
+}
+
+func (s *Service) describe(w http.ResponseWriter, r *http.Request) {
+	name := r.PathValue("namespace")
+	partitions, err := strconv.Atoi(r.FormValue("partitions"))
+	family, unknown := s.o.Table.Family(name)
+	if err != nil || partitions < 1 || partitions > meta.MaxPartitions || unknown != nil {
+		nodeapi.Refuse(w, http.StatusBadRequest, errors.New("want a namespace that the node serves, and its new partitions"))
+		return
+	}
+	g := nodeapi.Growth{Copies: []nodeapi.Copy{}, Room: s.o.Space.Room()}
+	for _, h := range s.o.held(name) {
+		s.describeReplica(&g, h, uint32(partitions))
+	}
+	for _, ns := range family {
+		g.Spanning = append(g.Spanning, s.o.Front.Spanning().Commands(ns.Meta.Name)...)
+		s.o.Feeds.Growth().Describe(r.Context(), &g, &ns.Meta, uint32(partitions), r.FormValue("check") == "true")
+	}
+	nodeapi.Reply(w, g)
+}
+
+func (s *Service) describeReplica(g *nodeapi.Growth, h replicas.Held, partitions uint32) {
+	one := nodeapi.Copy{Partition: h.Name()}
+	if m, ok := h.EngineMetrics(); ok {
+		one.Bytes = m.DiskBytes + m.MemtableBytes
+	}
+	if state := h.Growth().Copies(); state.Partitions == partitions {
+		one.Progress, one.Complete = state.Progress, state.Complete
+	}
+	g.Copies = append(g.Copies, one)
+	if err := s.copies.failure(h).err; err != nil {
+		g.Obstacles = append(g.Obstacles, nodeapi.Obstacle{
+			Reason: fmt.Sprintf("node %d can't copy partition %s: %v", s.o.ID, h.Name(), err),
+			Remedy: "free or repair its disk; the copy begins again within a minute",
+		})
+	}
+	name := h.Namespace.Meta.Name
+	if err := h.Growth().Obstacle(); remedies[err] != "" {
+		g.Obstacles = append(g.Obstacles, nodeapi.Obstacle{Reason: name + ": " + err.Error(), Remedy: remedies[err]})
+	}
+	if h.Growth().HasGroups() {
+		g.Readers = append(g.Readers, nodeapi.Reader{Name: "the consumer groups of __cdc__:" + name, Dropped: true,
+			Sees: "they are deleted: create them again, on the stream of each new partition"})
+	}
+	holding, _ := h.Holding() // a closed replica has no consumers
+	for _, c := range holding.Consumers {
+		if !changefeed.IsConsumer(c.ID) {
+			g.Readers = append(g.Readers, nodeapi.Reader{Name: fmt.Sprintf("consumer %q of %s", c.ID, name), Dropped: true,
+				Sees: "it is removed, and its position gets an error: start it again with a snapshot"})
+		}
+	}
+}

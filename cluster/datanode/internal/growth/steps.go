@@ -1,0 +1,137 @@
+package growth
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
+	"github.com/zankv/zankv/cluster/nodeapi"
+	"github.com/zankv/zankv/cluster/partition"
+)
+
+// Routes adds the routes for the placement driver.
+func (s *Service) Routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /growth/{namespace}", s.describe)
+	mux.HandleFunc("POST /growth/{namespace}/{step}", s.step)
+}
+
+func (s *Service) step(w http.ResponseWriter, r *http.Request) {
+	ctx, name := r.Context(), r.PathValue("namespace")
+	attempt, err := strconv.ParseUint(r.FormValue("attempt"), 10, 64)
+	var answer any
+	switch step := r.PathValue("step"); {
+	case err == nil && step == nodeapi.GrowthFlush:
+		for _, h := range s.o.held(name) {
+			err = errors.Join(err, h.Growth().Flush())
+		}
+	case err == nil && step == nodeapi.GrowthHold:
+		err = s.awaitQuiet(ctx, name, attempt)
+	case err == nil && step == nodeapi.GrowthSeal:
+		answer, err = s.seal(ctx, name, attempt)
+	default:
+		nodeapi.Refuse(w, http.StatusBadRequest, errors.New("want the step flush, hold or seal, and an attempt's number"))
+		return
+	}
+	if err != nil {
+		nodeapi.Refuse(w, http.StatusConflict, err)
+		return
+	}
+	nodeapi.Reply(w, answer)
+}
+
+// await waits for something during an attempt. done returns what is missing, or nil. await returns that when the
+// attempt is over.
+func (s *Service) await(ctx context.Context, name string, attempt uint64, done func() error) error {
+	for {
+		err := done()
+		ns := s.o.Meta.View().Namespaces[name]
+		if err == nil || ns == nil || ns.Growing.Withdrawn() >= attempt || wait.For(ctx, hurriedEvery) != nil {
+			return err
+		}
+	}
+}
+
+var errNotHeld = errors.New("the node doesn't hold its clients for this attempt")
+
+func (s *Service) awaitQuiet(ctx context.Context, name string, attempt uint64) error {
+	return s.await(ctx, name, attempt, func() error {
+		switch {
+		case s.holds.of(name, attempt) == nil:
+			return errNotHeld
+		case !s.o.Front.Holds().Quiet(name):
+			return errors.New("a client's command takes too long: see SLOWLOG GET")
+		}
+		return nil
+	})
+}
+
+// seal seals the partitions that this node leads, and waits for the others.
+func (s *Service) seal(ctx context.Context, name string, attempt uint64) (*nodeapi.Sealed, error) {
+	if s.holds.of(name, attempt) == nil {
+		return nil, errNotHeld
+	}
+	all := s.o.held(name)
+	ends := make([]event.Position, len(all))
+	var group errgroup.Group
+	for i, h := range all {
+		group.Go(func() (err error) {
+			if ends[i], err = s.sealReplica(ctx, name, attempt, h); err != nil {
+				err = fmt.Errorf("partition %s: %w", h.Name(), err)
+			}
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	sealed := &nodeapi.Sealed{Leads: map[string]bool{}, Created: s.o.Feeds.Growth().Created()}
+	for i, h := range all {
+		sealed.Leads[h.Name()] = h.Leadership().Leading
+		sealed.Highest.Term = max(sealed.Highest.Term, ends[i].Term)
+		sealed.Highest.Index = max(sealed.Highest.Index, ends[i].Index)
+	}
+	return sealed, nil
+}
+
+// sealReplica returns the replica's applied position.
+func (s *Service) sealReplica(ctx context.Context, name string, attempt uint64, h replicas.Held) (event.Position, error) {
+	var refusal error
+	err := s.await(ctx, name, attempt, func() error {
+		if h.Growth().Sealed() != attempt && h.Leading() {
+			refusal = h.Growth().Seal(ctx, attempt)
+		}
+		if errors.Is(refusal, partition.ErrNotLeader) || errors.Is(refusal, partition.ErrUnknownOutcome) {
+			refusal = nil
+		}
+		if refusal == nil && h.Growth().Sealed() != attempt {
+			return errors.New("its leader hasn't sealed it")
+		}
+		return nil
+	})
+	if err = errors.Join(err, refusal); err != nil {
+		return event.Position{}, err
+	}
+	s.o.Logger.Info("a partition is sealed for a growth", "partition", h.Name(), "attempt", attempt)
+	p := s.o.Meta.View().Partition(replicas.PartitionID(h.Name()))
+	if p == nil {
+		return event.Position{}, errNotHeld
+	}
+	if err := s.copies.changing.Acquire(ctx, 1); err != nil {
+		return event.Position{}, err
+	}
+	last, err := h.Growth().Finish(attempt, len(p.Placement.Nodes))
+	s.copies.changing.Release(1)
+	if err != nil {
+		return event.Position{}, err
+	}
+	return last.Applied, s.await(ctx, name, attempt, func() error {
+		return s.o.Feeds.Growth().Drained(h.Namespace.Meta.Name, h.Partition(), last.LastEvent)
+	})
+}
