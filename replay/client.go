@@ -100,7 +100,7 @@ func (c *Client) Confirm(ctx context.Context, namespace string, partition uint32
 	err = c.call(ctx, namespace, partition, nil, func(ctx context.Context, rc replaypb.ReplayClient) error {
 		r, err := rc.Confirm(ctx, &replaypb.ConfirmRequest{Namespace: namespace, Partition: partition, Peer: peer, Time: time})
 		at = Moment{Position: positionOf(r.GetApplied()), Time: r.GetTime(), History: event.History(r.GetHistory()), Born: r.GetBorn()}
-		at.Origins = r.GetOrigins()
+		at.Origins, at.Partitions = r.GetOrigins(), r.GetPartitions()
 		return err
 	})
 	return at, err

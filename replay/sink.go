@@ -31,6 +31,8 @@ type Moment struct {
 	// Origins says how far the partition had the changes of other clusters at Position. Nobody may
 	// change it. It is nil if the source runs an earlier release, and empty if it isn't known yet.
 	Origins *replaypb.Origins
+	// Partitions is the count in the namespace that History belongs to; 0 if it isn't known.
+	Partitions uint32
 }
 
 // Confirmer calls the source cluster. A Client of the source is one.
@@ -178,13 +180,16 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	if err != nil {
 		return nil, err
 	}
+	if at.Partitions != 0 && at.Partitions != t.Partitions { // a full sync would claim the keys of other partitions
+		return nil, unconfirmed(fmt.Errorf("it has %d partitions, not %d", at.Partitions, t.Partitions), t, topo.Cluster)
+	}
 	source, err := s.confirm.Hash(ctx, t.Spec.Namespace)
 	if err != nil {
 		return nil, unconfirmed(err, t, topo.Cluster)
 	}
 	cut := store.Partitioning{Hash: topo.Hash, Partitions: uint32(len(topo.Partitions))}
 	w := newWriter(s, t, topo.Cluster, splitter{hash: hash, lanes: store.Partitioning{Hash: source, Partitions: t.Partitions}.Sharing(t.Partition, cut)}, source)
-	w.sender.History, w.sender.Born = uint64(at.History), at.Born
+	w.sender.History, w.sender.Born, w.sender.TargetPartitions = uint64(at.History), at.Born, cut.Partitions
 	if err := to.register(ctx, w.split.lanes.At(0), func() error { return w.openLanes(ctx, told) }); err != nil {
 		w.share.Leave()
 		return nil, err

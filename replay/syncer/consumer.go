@@ -79,6 +79,17 @@ func (c *consumer) Topology(context.Context, string) (*replaypb.TopologyResponse
 	return c.Consumer.Topology(), nil
 }
 
+// outgrown reports whether a consumer's changefeed names fewer partitions than the catalog does.
+func (s *Syncer) outgrown(ctx context.Context, namespace string) bool {
+	c, ok := s.end.(*consumer)
+	f := s.registry.View().Feeds[s.id(namespace)]
+	if !ok || f == nil {
+		return false
+	}
+	partitions, err := c.Partitions(ctx, namespace)
+	return err == nil && partitions > f.Spec.Partitions(partitions)
+}
+
 // prepare creates a missing database, because a changefeed needs its namespace.
 func (c *consumer) prepare(ctx context.Context, db client.Database) (uint32, error) {
 	top, err := c.s.target.Topology(ctx, "")

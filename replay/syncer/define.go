@@ -264,7 +264,7 @@ func (s *Syncer) defineAll(ctx context.Context, all []client.Database) error {
 	})
 	var errs []error
 	for _, db := range all {
-		if known[db.Name] {
+		if known[db.Name] && !s.outgrown(ctx, db.Name) {
 			continue
 		}
 		if err := s.define(ctx, db); err != nil {

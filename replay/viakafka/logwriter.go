@@ -46,7 +46,7 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	if err != nil {
 		return nil, err
 	}
-	log, err := p.topics.shelf(ctx, address{kindLog, name}, t.Partition, t.Partitions)
+	log, err := p.logShelf(ctx, name, t.Partition, t.Partitions)
 	if err != nil {
 		return nil, err
 	}
@@ -54,11 +54,14 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	if err != nil {
 		return nil, err
 	}
+	if n := entries[0].Partitions; n != t.Partitions { // the history may be that of a partition with other keys
+		return nil, sourceDown(nil, "%s has %d partitions, not %d", name, n, t.Partitions)
+	}
 	head := header{
 		cluster: p.o.Cluster, namespace: name, hash: entries[0].Hash, partition: t.Partition, partitions: t.Partitions,
 		history: event.History(places.History), born: places.Born, written: time.Now().UnixNano(),
 	}
-	tail, err := p.ownTail(ctx, log, head.history)
+	tail, err := p.ownTail(ctx, log, places, t.Partitions)
 	if err == nil && tail != nil {
 		tail, err = log.furthest(ctx, tail)
 	}

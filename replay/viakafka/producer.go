@@ -1,11 +1,13 @@
 package viakafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -85,7 +87,11 @@ func (p *Producer) Check(ctx context.Context, namespaces []string) error {
 	if err != nil {
 		return err
 	}
-	if err := p.topics.check(ctx, entries); err != nil {
+	needed := slices.Clone(entries)
+	for i, e := range needed {
+		needed[i].Partitions = cmp.Or(p.formerCount(ctx, e.Name, e.Partitions), e.Partitions) // a writer adds the others
+	}
+	if err := p.topics.check(ctx, needed); err != nil {
 		return err
 	}
 	all := []address{{kind: kindCatalog}, {kind: kindAcks}}
@@ -101,7 +107,7 @@ func (p *Producer) Check(ctx context.Context, namespaces []string) error {
 		if err == nil {
 			err = eachPartition(ctx, topic.Partitions(), func(ctx context.Context, n uint32) error {
 				s := &shelf{address: a, RawTopic: topic, name: p.topics.name(a), partition: n}
-				return p.checkEnd(ctx, s, a.kind == kindLog && n < partitions[a.namespace])
+				return p.checkEnd(ctx, s, partitions[a.namespace])
 			})
 		}
 		if err != nil {
@@ -111,18 +117,18 @@ func (p *Producer) Check(ctx context.Context, namespaces []string) error {
 	return nil
 }
 
-// checkEnd checks the last record of a partition, and on request its history.
-func (p *Producer) checkEnd(ctx context.Context, s *shelf, history bool) (err error) {
+// checkEnd checks the last record of a partition, and in the log of a namespace with so many partitions its history.
+func (p *Producer) checkEnd(ctx context.Context, s *shelf, partitions uint32) (err error) {
 	if s.Range, err = s.RawTopic.Range(ctx, s.partition); err != nil {
 		return err
 	}
 	var places *replaypb.PlacesResponse
-	if history {
+	if s.kind == kindLog && s.partition < partitions {
 		if places, err = p.places(ctx, s.namespace, s.partition); err != nil {
 			return err
 		}
 	}
-	_, err = p.ownTail(ctx, s, event.History(places.GetHistory()))
+	_, err = p.ownTail(ctx, s, places, partitions)
 	return err
 }
 
@@ -136,9 +142,15 @@ func eachPartition(ctx context.Context, partitions uint32, do func(context.Conte
 }
 
 // ownTail is shelf.tail, and refuses another history. The topic may hold the last writes of a
-// source that is gone, and a full sync of the new history would leave them out.
-func (p *Producer) ownTail(ctx context.Context, s *shelf, history event.History) (*header, error) {
+// source that is gone, and a full sync of the new history would leave them out. After a growth it doesn't, and
+// the tail is nil.
+func (p *Producer) ownTail(ctx context.Context, s *shelf, places *replaypb.PlacesResponse,
+	partitions uint32) (*header, error) {
 	tail, err := s.tail(ctx, p.o.Cluster)
+	if grownSince(tail, places, partitions) {
+		return nil, err
+	}
+	history := event.History(places.GetHistory())
 	if tail == nil || !tail.history.Differs(history) {
 		return tail, err
 	}
