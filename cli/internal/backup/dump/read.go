@@ -30,6 +30,7 @@ type reading struct {
 // read writes a partition's state at one position to its parts.
 func (r *reading) read(ctx context.Context, number uint32, p *parts) (cut backupfmt.Cut, err error) {
 	cfg := feed.SnapshotConfig{Nodes: r.Nodes, Namespace: r.Namespace, Partition: number, Libraries: number == 0 && r.whole(), GiveUp: giveUp}
+	cfg.Partitions = uint32(r.work.state.Partitions)
 	if int(number) < len(r.AtLeast) {
 		cfg.AtLeast = r.AtLeast[number]
 	}

@@ -58,7 +58,8 @@ type Result struct {
 
 type run struct {
 	*Options
-	cut     store.Partitioning
+	eras    []era
+	cut     store.Partitioning // of the last era
 	maker   *backupdir.Maker
 	types   []string
 	tables  map[string]bool // those with files of their own
@@ -82,8 +83,15 @@ func Make(ctx context.Context, o Options) (Result, error) {
 	if err := o.To.Reaches(m, o.Archive); err != nil {
 		return Result{}, err
 	}
-	r := &run{Options: &o, cut: store.Partitioning{Hash: m.Hash, Partitions: uint32(max(1, m.Partitions))}, types: m.Types, cuts: slices.Clone(m.Cuts), tables: map[string]bool{}}
-	next := *m
+	eras, err := o.To.eras(m, o.Archive)
+	if err != nil {
+		return Result{}, err
+	}
+	next := *eras[len(eras)-1].Manifest
+	r := &run{
+		Options: &o, eras: eras, cut: partitioning(&next), types: m.Types, cuts: slices.Clone(next.Cuts),
+		tables: map[string]bool{},
+	}
 	next.Cuts, next.Databases = r.cuts, nil
 	next.Clusters = slices.Clone(m.Clusters)
 	if o.Only.some {
@@ -95,7 +103,7 @@ func Make(ctx context.Context, o Options) (Result, error) {
 	r.maker = backupdir.NewMaker(o.Dir, next)
 	r.keys = make([]int64, r.cut.Partitions)
 	r.spill.lines = sorted.NewWriter(o.Dir)
-	err := r.all(ctx)
+	err = r.all(ctx)
 	if err = errors.Join(err, r.spill.lines.Remove()); err != nil {
 		return Result{}, errors.Join(err, r.maker.Abandon())
 	}
@@ -106,10 +114,18 @@ func Make(ctx context.Context, o Options) (Result, error) {
 	return r.result, err
 }
 
+func partitioning(m *backupfmt.Manifest) store.Partitioning {
+	return store.Partitioning{Hash: m.Hash, Partitions: uint32(max(1, m.Partitions))}
+}
+
 func (r *run) all(ctx context.Context) error {
-	if r.Archive != nil {
-		for i := range r.cuts {
-			if err := r.events(ctx, &r.cuts[i]); err != nil {
+	for n := 0; n < len(r.eras) && r.Archive != nil; n++ {
+		cuts, to := slices.Clone(r.eras[n].Cuts), &Moment{}
+		if n == len(r.eras)-1 {
+			cuts, to = r.cuts, &r.To
+		}
+		for i := range cuts {
+			if err := r.events(ctx, r.eras[n], &cuts[i], to); err != nil {
 				return err
 			}
 		}
@@ -141,13 +157,14 @@ func (r *run) wants(key []byte) bool {
 	return r.Only.has(key)
 }
 
-// events puts the mutations of a partition into the buckets, from a cut up to the moment. The cut
-// moves to the last event.
-func (r *run) events(ctx context.Context, c *backupfmt.Cut) error {
-	in, err := Read(r.Archive, r.Base.Manifest.Cluster, r.Base.Manifest.Namespace, c.Partition)
-	if err != nil {
+// events puts the mutations of a partition into the buckets, from a cut up to a moment or the era's end.
+// The cut moves to the last event.
+func (r *run) events(ctx context.Context, e era, c *backupfmt.Cut, to *Moment) error {
+	in, err := e.read(r.Archive, c.Partition)
+	if in == nil {
 		return err
 	}
+	heirs := partitioning(e.Manifest).Sharing(c.Partition, r.cut)
 	stream, err := After(ctx, in, &backupfmt.Cut{Partition: c.Partition, Position: c.Position, Chain: c.Chain, History: c.History})
 	if err != nil {
 		return err
@@ -156,7 +173,7 @@ func (r *run) events(ctx context.Context, c *backupfmt.Cut) error {
 	for {
 		item, err := stream.Next(ctx)
 		if errors.Is(err, io.EOF) {
-			if r.To.Latest() && in.Damage() != nil { // Reaches has found other moments before the damage
+			if to == &r.To && to.Latest() && in.Damage() != nil { // Reaches has found other moments before the damage
 				r.result.Damage = append(r.result.Damage, in.Damage())
 			}
 			return nil
@@ -164,33 +181,38 @@ func (r *run) events(ctx context.Context, c *backupfmt.Cut) error {
 		if err != nil {
 			return err
 		}
-		if r.To.before(c.Partition, item) {
+		if to.before(c.Partition, item) {
 			return nil
 		}
 		if item.Event == nil {
 			continue
 		}
 		for i := range item.Event.Mutations {
-			if err := r.change(c.Partition, &item.Event.Mutations[i], item.Names); err != nil {
+			if err := r.change(heirs, &item.Event.Mutations[i], item.Names); err != nil {
 				return err
 			}
 		}
 		c.Position, c.Chain, c.Clock = item.Stamp.Position, item.Stamp.Chain, item.Event.Time+int64(len(item.Event.Mutations))
-		c.Time = time.Unix(0, item.Event.Time).UTC()
+		if c.Time = time.Unix(0, item.Event.Time).UTC(); e.growth != nil {
+			c.History = item.Stamp.History
+		}
 		if c.Time.After(r.result.Last) {
 			r.result.Last = c.Time
 		}
 	}
 }
 
-// change puts a mutation into its bucket. A range belongs to all.
-func (r *run) change(partition uint32, m *event.Mutation, names event.Names) error {
+// change puts a mutation into its bucket. A range belongs to all. heirs are the partitions of the
+// new backup that have the keys of the mutation's partition.
+func (r *run) change(heirs store.Numbers, m *event.Mutation, names event.Names) error {
 	r.result.Changes++
 	if m.Op == event.OpRange {
-		r.touched.addRange(partition, m.Key, m.Value)
-		for i := range buckets {
-			if err := r.spill.add(i, ofArchive, partition, m, names); err != nil {
-				return err
+		for partition := range heirs.All() {
+			r.touched.addRange(partition, m.Key, m.Value)
+			for i := range buckets {
+				if err := r.spill.add(i, ofArchive, partition, m, names); err != nil {
+					return err
+				}
 			}
 		}
 		return nil
@@ -198,7 +220,10 @@ func (r *run) change(partition uint32, m *event.Mutation, names event.Names) err
 	if !r.wants(m.Key) {
 		return nil
 	}
-	h := hash(m.Key)
+	h, partition := hash(m.Key), heirs.First
+	if heirs.Count > 1 {
+		partition = r.cut.PartitionOf(m.Key)
+	}
 	r.touched.add(h)
 	return r.spill.add(int(h%buckets), ofArchive, partition, m, names)
 }

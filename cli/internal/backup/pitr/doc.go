@@ -11,6 +11,10 @@
 // Each database of a namespace has its own backup and archive. A database that was first used after
 // a backup begins with an empty one, so its archive must have every event from the first on.
 //
+// When the namespace grows, each new partition's archive begins with a snapshot, and notes say where the former
+// partitions end. A backup from before that is continued through all their events, and then through those of the new
+// partitions (eras.go).
+//
 // # The backup of a later moment
 //
 // A moment is a time on the partitions' hybrid clocks, or a position in each of their logs. Make

@@ -31,15 +31,23 @@ func because(damage error) string {
 // Reaches returns an error unless a backup is from before the moment, and its archive ends at the
 // moment or later in all partitions. It reads only the archive's end.
 func (m *Moment) Reaches(base *backupfmt.Manifest, archive *backupfmt.Archive) error {
-	if err := m.check(base); err != nil || archive == nil || m.Latest() {
+	eras, err := m.eras(base, archive)
+	if err != nil {
+		return err
+	}
+	last := eras[len(eras)-1]
+	if err := m.check(last.Manifest); err != nil || archive == nil || m.Latest() {
 		return err
 	}
 	latest := m.Time
 	var damage error
-	for _, c := range base.Cuts {
-		r, err := Read(archive, base.Cluster, base.Namespace, c.Partition)
+	for _, c := range last.Cuts {
+		r, err := last.read(archive, c.Partition)
 		if err != nil {
 			return err
+		}
+		if r == nil {
+			return failure.New(failure.Refused, tooLateAction, "%w", &TooLate{Latest: c.Time.Add(-1)})
 		}
 		if to, ok := m.Positions[c.Partition]; ok && r.Newest().Compare(to) < 0 {
 			return failure.New(failure.Refused, tooLateAction,

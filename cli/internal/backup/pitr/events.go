@@ -28,27 +28,54 @@ func Read(at *backupfmt.Archive, cluster, namespace string, partition uint32) (*
 	return r, err
 }
 
-// After returns the events behind a cut. It returns an error if the archive doesn't have all of
+// After returns the events behind a cut, up to the next growth. It returns an error if the archive doesn't have all of
 // them, or has another history.
-func After(ctx context.Context, r *archive.Reader, c *backupfmt.Cut) (changefeed.Stream, error) {
-	stream, err := r.Events(ctx, changefeed.Place{After: c.Position, Chain: c.Chain, ChainKnown: true, History: c.History})
+func After(ctx context.Context, r *archive.Reader, c *backupfmt.Cut) (*Events, error) {
+	growths, err := growthsAfter(ctx, r, c)
+	if err != nil {
+		return nil, err
+	}
+	s := &Events{archive: r, cut: c}
+	if len(growths) > 0 {
+		if s.growth = &growths[0]; s.growth.Last.Compare(c.Position) <= 0 {
+			return s, nil
+		}
+	}
+	s.stream, err = r.Events(ctx, changefeed.Place{After: c.Position, Chain: c.Chain, ChainKnown: true, History: c.History})
 	if err != nil {
 		return nil, fmt.Errorf("the archive of partition %d behind %s: %w", c.Partition, c.Position, err)
 	}
-	return &events{Stream: stream, archive: r, cut: c}, nil
+	return s, nil
 }
 
-// events is the stream behind a cut. An archive of another history returns no events, because a
+// Events is the stream behind a cut. An archive of another history returns no events, because a
 // changefeed then continues from the log. For a backup, that would hide the changes.
-type events struct {
-	changefeed.Stream
+type Events struct {
+	stream  changefeed.Stream // nil if no event lies between the cut and the growth
+	growth  *archive.Growth   // nil if the partition hasn't grown
 	archive *archive.Reader
 	cut     *backupfmt.Cut
 	begun   bool
+	at      event.Position // of the last event
 }
 
-func (s *events) Next(ctx context.Context) (*changefeed.Item, error) {
-	item, err := s.Stream.Next(ctx)
+// Close closes the stream.
+func (s *Events) Close() error {
+	if s.stream == nil {
+		return nil
+	}
+	return s.stream.Close()
+}
+
+// Next returns the next event or bookmark, or io.EOF.
+func (s *Events) Next(ctx context.Context) (*changefeed.Item, error) {
+	if s.stream == nil || s.growth != nil && s.at == s.growth.Last {
+		return nil, io.EOF
+	}
+	item, err := s.stream.Next(ctx)
+	if err == nil && item.Event != nil {
+		s.at = item.Stamp.Position
+	}
 	if errors.Is(err, io.EOF) && !s.begun {
 		err = cmp.Or(s.unchanged(), err)
 	}
@@ -61,7 +88,7 @@ func (s *events) Next(ctx context.Context) (*changefeed.Item, error) {
 
 // unchanged returns an error unless an archive without events behind the cut proves that there
 // were none.
-func (s *events) unchanged() error {
+func (s *Events) unchanged() error {
 	_, h, err := s.archive.End()
 	if h.Differs(s.cut.History) {
 		return failure.New(failure.Mismatch, "name the archive that was written when the backup was made",

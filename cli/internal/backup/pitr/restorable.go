@@ -10,6 +10,7 @@ import (
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/archive"
+	"github.com/zankv/zankv/cdc/event"
 )
 
 // Moments is a range of moments that can be restored, from a backup and its archive. If To is before
@@ -53,6 +54,35 @@ func groups[T any](list []T, key func(T) source) (all [][]T) {
 // reach notes the time up to which the archive continues all partitions of each backup. The backups
 // are in order.
 func (s source) reach(
+	ctx context.Context, backups []*backupfmt.Manifest, reached map[*backupfmt.Manifest]time.Time,
+) (problem error) {
+	var starts []*backupfmt.Manifest
+	eras, grown := make([][]era, len(backups)), map[event.Position]*backupfmt.Manifest{}
+	for i, b := range backups {
+		var err error
+		eras[i], err = erasOf(b, &s.Archive)
+		problem, starts = cmp.Or(problem, err), append(starts, eras[i][0].Manifest)
+		for _, e := range eras[i][1:] {
+			if grown[e.growth.Start] == nil {
+				grown[e.growth.Start], starts = e.Manifest, append(starts, e.Manifest)
+			}
+		}
+	}
+	slices.SortStableFunc(starts, func(a, b *backupfmt.Manifest) int { return cmp.Compare(a.Partitions, b.Partitions) })
+	problem = cmp.Or(problem, s.reachInEra(ctx, starts, reached))
+	for i, b := range backups {
+		reached[b] = reached[eras[i][0].Manifest]
+		for _, e := range eras[i][1:] {
+			if after := reached[grown[e.growth.Start]]; reached[b].UnixNano() == e.growth.Time && after.After(reached[b]) {
+				reached[b] = after
+			}
+		}
+	}
+	return problem
+}
+
+// reachInEra is reach up to the next growth.
+func (s source) reachInEra(
 	ctx context.Context, backups []*backupfmt.Manifest, reached map[*backupfmt.Manifest]time.Time,
 ) (problem error) {
 	for n := range uint32(maxPartitions(backups)) {
@@ -151,6 +181,9 @@ func follow(ctx context.Context, r *archive.Reader, cuts []*backupfmt.Cut) (pass
 			passed++
 		}
 		item, err := stream.Next(ctx)
+		if errors.Is(err, io.EOF) && stream.growth != nil {
+			return passed, time.Unix(0, stream.growth.Time), nil
+		}
 		if errors.Is(err, io.EOF) {
 			end, _, err := r.End()
 			return passed, end, cmp.Or(err, r.Damage())

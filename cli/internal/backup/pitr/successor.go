@@ -106,9 +106,15 @@ func outlasts(ctx context.Context, other *backupdir.Backup, m *backupfmt.Manifes
 		set = append(set, Empty(other.Manifest, number))
 	}
 	for _, d := range set {
-		for i := 0; i < len(d.Cuts) && d.Archive != nil; i++ {
-			if found, err := writtenAfter(ctx, d, &d.Cuts[i], end); found || err != nil {
-				return found, err
+		eras, err := erasOf(d, d.Archive)
+		if err != nil {
+			return false, err
+		}
+		for _, e := range eras {
+			for i := 0; i < len(e.Cuts) && d.Archive != nil; i++ {
+				if found, err := writtenAfter(ctx, e, &e.Cuts[i], end); found || err != nil {
+					return found, err
+				}
 			}
 		}
 	}
@@ -132,9 +138,9 @@ func lastMoment(m *backupfmt.Manifest) (last time.Time, err error) {
 }
 
 // writtenAfter reports whether a partition's archive has a write of its own clients after a time.
-func writtenAfter(ctx context.Context, m *backupfmt.Manifest, c *backupfmt.Cut, after time.Time) (bool, error) {
-	r, err := Read(m.Archive, m.Cluster, m.Namespace, c.Partition)
-	if err != nil {
+func writtenAfter(ctx context.Context, e era, c *backupfmt.Cut, after time.Time) (bool, error) {
+	r, err := e.read(e.Archive, c.Partition)
+	if r == nil {
 		return false, err
 	}
 	stream, err := After(ctx, r, c)

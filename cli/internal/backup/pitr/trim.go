@@ -69,6 +69,9 @@ func (s source) trim(bases []*backupfmt.Manifest, dry bool) (string, error) {
 	}
 	segments, size := 0, int64(0)
 	for partition, after := range needed {
+		if len(after) < len(bases) { // a backup from before a growth needs all of a new partition
+			continue
+		}
 		r, err := Read(&s.Archive, s.cluster, s.namespace, partition)
 		if f, ok := errors.AsType[*failure.Failure](err); ok && f.Code == failure.NotFound {
 			continue

@@ -35,7 +35,7 @@ func (l *Live) Rows(ctx context.Context, keys [][]byte, visit func(key []byte, r
 		snapshot, err := feed.OpenSnapshot(ctx, feed.SnapshotConfig{
 			Nodes: l.Peer.Nodes(), Namespace: l.Namespace, Partition: number, GiveUp: rowsWithin, Tombstones: true,
 			AtLeast:  event.Position{Term: last.GetTerm(), Index: last.GetIndex()},
-			AfterKey: keys[0][:max(len(keys[0])-1, 0)],
+			AfterKey: keys[0][:max(len(keys[0])-1, 0)], Partitions: l.cut.Partitions,
 		})
 		if err != nil {
 			return err
