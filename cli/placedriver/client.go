@@ -181,5 +181,5 @@ func explain(ctx context.Context, err error) error {
 	codes := map[int]failure.Code{
 		http.StatusNotFound: failure.NotFound, http.StatusConflict: failure.Conflict, http.StatusBadRequest: failure.Invalid, http.StatusServiceUnavailable: failure.Unavailable,
 	}
-	return failure.New(cmp.Or(codes[why.status], failure.Error), "", "%s", why.Message)
+	return failure.New(cmp.Or(codes[why.status], failure.Error), "", "%w", why)
 }

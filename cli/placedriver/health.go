@@ -62,6 +62,14 @@ func printHealth(w io.Writer, h *placedriver.Health) error {
 			fmt.Fprintf(&b, "    → %s\n", term.Plain(f.Action))
 		}
 	}
+	for _, ns := range h.Namespaces {
+		if ns.Growth != nil {
+			tell(ns.Name+": ", &placedriver.Finding{Text: growing(ns.Growth)})
+			for _, o := range ns.Growth.Obstacles {
+				tell(ns.Name+": the growth waits: ", &placedriver.Finding{Text: o.Reason, Action: o.Remedy})
+			}
+		}
+	}
 	for i := range h.Findings {
 		tell("", &h.Findings[i])
 	}

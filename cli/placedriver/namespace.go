@@ -22,7 +22,7 @@ func namespaceCommand() *cli.Command {
 	waits := waitFlag("wait until all partitions are healthy, and show progress")
 	return &cli.Command{
 		Name:  "namespace",
-		Usage: "list, create, configure and delete namespaces",
+		Usage: "list, create, configure, grow and delete namespaces",
 		Subcommands: []*cli.Command{
 			command("list", "", "list the namespaces; with --json also their settings", listNamespaces),
 			command("create", "NAME", "create a namespace on the live data nodes", func(c *cli.Context, d *drivers) error { return createNamespace(c, d, &ns) },
@@ -35,7 +35,7 @@ func namespaceCommand() *cli.Command {
 						"namespace that is already deleted, the time starts again"},
 				waitFlag("wait until the data is gone from all running nodes, and show progress")),
 			command("undelete", "NAME", "bring a deleted namespace back, with all its data", undeleteNamespace, waits),
-			repairTimeCommand(),
+			growCommand(), repairTimeCommand(),
 		},
 	}
 }
@@ -51,10 +51,13 @@ func listNamespaces(c *cli.Context, d *drivers) error {
 }
 
 func stateOf(n *placedriver.NamespaceHealth) string {
-	if !n.Deleted {
-		return "ok"
+	switch {
+	case n.Deleted:
+		return "deleted, data kept for " + term.Seconds(float64(n.KeptSeconds))
+	case n.Growth != nil:
+		return growing(n.Growth)
 	}
-	return "deleted, data kept for " + term.Seconds(float64(n.KeptSeconds))
+	return "ok"
 }
 
 func createNamespace(c *cli.Context, d *drivers, ns *meta.Namespace) error {

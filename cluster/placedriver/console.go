@@ -54,7 +54,25 @@ func (f forConsole) Cluster(ctx context.Context) (*console.Cluster, error) {
 	for i := range steps {
 		c.Steps = append(c.Steps, consoleStep(&steps[i]))
 	}
+	for i := range h.Namespaces {
+		if ns := &h.Namespaces[i]; ns.Growth != nil {
+			c.Steps = append(c.Steps, consoleGrowth(ns))
+		}
+	}
 	return c, nil
+}
+
+func consoleGrowth(ns *NamespaceHealth) console.Step {
+	s := ns.Growth
+	shown := console.Step{
+		Partition: ns.Name, Kind: "grow", Reason: fmt.Sprintf("from %d to %d partitions", ns.Partitions, s.To),
+		Began: s.Began, Doing: "copies", Bytes: s.Bytes, Copied: int64(float64(s.Bytes) * s.Progress),
+		Remaining: float64(s.Remaining),
+	}
+	if len(s.Obstacles) > 0 {
+		shown.Error = s.Obstacles[0].Reason + ": " + s.Obstacles[0].Remedy
+	}
+	return shown
 }
 
 func consolePartition(p *PartitionHealth) console.Partition {

@@ -11,7 +11,8 @@
 //
 // A driver with a learner role only places the learners of that role (learner.go).
 //
-// The elected driver also completes interrupted changes of secondary indexes (indexes.go).
+// The elected driver also completes interrupted changes of secondary indexes (indexes.go), and lets namespaces
+// grow (package growth).
 //
 // Every driver serves the web pages of package console (console.go).
 //

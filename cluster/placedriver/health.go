@@ -12,6 +12,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta/placement"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/nodeapi"
+	"github.com/zankv/zankv/cluster/placedriver/growth"
 )
 
 // Health is the answer to GET /cluster/health.
@@ -64,6 +65,8 @@ type NamespaceHealth struct {
 	// Deleted says that the namespace is deleted. Its data is kept for another KeptSeconds.
 	Deleted     bool  `json:"deleted,omitempty"`
 	KeptSeconds int64 `json:"kept_seconds,omitempty"`
+	// Growth is nil unless the namespace is growing.
+	Growth *growth.Status `json:"growth,omitempty"`
 	// Options are the namespace's settings by their names in the HTTP API, without the password.
 	Options map[string]any `json:"options"`
 }
@@ -168,6 +171,7 @@ func (v *verdict) health() *Health {
 	unsettled := func(f health.Finding) bool { return f.Serious() && f.Code != health.NotChecked }
 	h.Stable = len(v.running) == 0 && !slices.ContainsFunc(h.Verdict.Findings, unsettled) &&
 		!slices.ContainsFunc(h.Nodes, func(n NodeHealth) bool { return n.Replicas > 0 && n.State != "ok" }) &&
+		!slices.ContainsFunc(h.Namespaces, func(ns NamespaceHealth) bool { return ns.Growth != nil }) &&
 		!slices.ContainsFunc(h.Partitions, func(p PartitionHealth) bool { return !p.Well })
 	return h
 }
@@ -182,7 +186,7 @@ func shown(f *health.Finding) Finding {
 
 func (v *verdict) addNamespace(h *Health, ns *meta.NamespaceView, found map[meta.PartitionID][]health.Finding) {
 	sum := NamespaceHealth{Name: ns.Name, Partitions: ns.Namespace.Partitions, Replicas: ns.Replicas, Deleted: ns.Deleted(), Options: options(&ns.Namespace)}
-	if sum.Deleted {
+	if sum.Growth = v.grower.Status(&ns.Namespace); sum.Deleted {
 		sum.KeptSeconds = max(0, int64(time.Unix(0, ns.Deletion.Until).Sub(v.at)/time.Second))
 	}
 	for i := range ns.Partitions {

@@ -57,6 +57,8 @@ func (d *Driver) routes() http.Handler {
 		"POST /cluster/namespace/delete":        (*leader).deleteNamespace,
 		"DELETE /cluster/namespace/delete":      (*leader).deleteNamespace,
 		"POST /cluster/namespace/undelete":      (*leader).undeleteNamespace,
+		"POST /cluster/namespace/grow":          (*leader).growNamespace,
+		"DELETE /cluster/namespace/grow":        (*leader).abortGrowth,
 		"POST /cluster/tls":                     (*leader).setTLS,
 		"POST /stable/nodenum":                  (*leader).setStableNodes,
 		"DELETE /cluster/steps":                 (*leader).cancelStep,

@@ -18,6 +18,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/placement"
+	"github.com/zankv/zankv/cluster/placedriver/growth"
 )
 
 const (
@@ -39,6 +40,7 @@ type leader struct {
 	office meta.Office
 	wake   chan struct{} // asks for a new plan; has room for one signal
 	wg     sync.WaitGroup
+	grower *growth.Grower
 	deaf   atomic.Pointer[map[uint64]error] // nodes that refused the last findings
 	// inherited holds the drains that earlier offices recorded. writing guards it.
 	inherited map[meta.NodeID]meta.NodeID
@@ -56,7 +58,7 @@ type leader struct {
 // newLeader continues where the last elected driver stopped.
 func newLeader(ctx context.Context, d *Driver, office meta.Office) (*leader, error) {
 	l := &leader{Driver: d, ctx: ctx, office: office, wake: make(chan struct{}, 1)}
-	l.mu.steps = map[meta.PartitionID]*running{}
+	l.mu.steps, l.grower = map[meta.PartitionID]*running{}, l.newGrower()
 	records := d.opts.Drivers.View().Records
 	var err error
 	if l.mu.settings, err = readSettings(records, d.initial()); err != nil {
@@ -81,6 +83,7 @@ func (l *leader) run() {
 	defer l.wg.Wait()
 	l.wg.Go(l.tellNodes)
 	l.wg.Go(l.completeIndexes)
+	l.wg.Go(func() { l.grower.Run(l.ctx) })
 	ticker := time.NewTicker(l.opts.Interval)
 	defer ticker.Stop()
 	trouble := ""
@@ -129,7 +132,7 @@ func (l *leader) plan() error {
 	for _, step := range placement.Next(now.picture(), l.opts.Limits) {
 		held := now.settings.Held[step.Partition.String()] != 0 && step.Kind != placement.Remove
 		part := s.view.Partition(step.Partition)
-		if held || !s.groups[step.Partition].steerable(&part.Placement) {
+		if held || waitsForGrowth(s.view, &step) || !s.groups[step.Partition].steerable(&part.Placement) {
 			continue
 		}
 		if step.Kind == placement.Remove && step.From == now.toRebuild(&part.Placement) {

@@ -1,6 +1,7 @@
 package placedriver
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"strconv"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/meta/placement"
 	"github.com/zankv/zankv/cluster/monitoring/health"
+	"github.com/zankv/zankv/cluster/placedriver/growth"
 )
 
 // metrics serves /metrics. The figures are those of /cluster/health.
@@ -120,5 +122,9 @@ func (g *gauges) namespaces(h *Health) {
 		g.add("partitions_unhealthy", "Partitions without a leader or a quorum, or with a finding",
 			int64(ns.Partitions-ns.Well), name)
 		g.add("namespace_bytes", "Files and memtables of one replica of each partition", ns.Bytes, name)
+		s := cmp.Or(ns.Growth, &growth.Status{})
+		g.add("growth_partitions", "Partitions that a namespace is growing to, or 0", int64(s.To), name)
+		g.add("growth_percent", "Share of a growing namespace that is copied and compared", int64(100*s.Progress), name)
+		g.add("growth_obstacles", "Obstacles that a growth waits for", int64(len(s.Obstacles)), name)
 	}
 }

@@ -80,5 +80,7 @@ var httpRules = access.Table{
 	"POST /cluster/namespace/meta/update":     access.Operators,
 	"POST /cluster/namespace/delete":          access.Operators,
 	"DELETE /cluster/namespace/delete":        access.Operators,
+	"POST /cluster/namespace/grow":            access.Operators,
+	"DELETE /cluster/namespace/grow":          access.Operators,
 	"POST /cluster/namespace/undelete":        access.Operators,
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta/placement"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/nodeapi"
+	"github.com/zankv/zankv/cluster/placedriver/growth"
 )
 
 // stuckAfter is the number of intervals without progress after which a step is reported as stuck. It
@@ -46,6 +47,7 @@ type verdict struct {
 	explained map[meta.PartitionID]placement.Finding
 	// heldUp says why steps make no progress. Only the elected driver knows.
 	heldUp map[meta.PartitionID]string
+	grower *growth.Grower // nil unless this driver is the elected one
 }
 
 // verdict returns the verdict on the present situation.
@@ -87,7 +89,7 @@ func (d *Driver) judge(s *situation, etcdAway string) *verdict {
 	v.membership(c)
 	if l := d.leading.Load(); l != nil {
 		c.Flaws = append(c.Flaws, l.stuckSteps(s.at)...)
-		v.heldUp = l.heldUp(s.at)
+		v.heldUp, v.grower = l.heldUp(s.at), l.grower
 		if deaf := l.deaf.Load(); deaf != nil {
 			c.Deaf = *deaf
 		}
