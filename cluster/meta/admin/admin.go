@@ -56,6 +56,9 @@ func CreateNamespace(ctx context.Context, s Store, o CreateOptions) (meta.Namesp
 		return ns, err
 	}
 	ns.MagicCode, ns.EventFormat = time.Now().UnixNano(), knownFormat(v)
+	for _, other := range v.Namespaces { // nodes know copies and purges by the code alone, and a clock may stand still
+		ns.MagicCode = max(ns.MagicCode, other.MagicCode+1+int64(ns.Database))
+	}
 	if ns.LocalDeletion() && ns.EventFormat < event.ExpiredFormat {
 		return ns, fmt.Errorf("create namespace %s: expiration_policy %s needs the newest formats: "+
 			"upgrade all nodes, and run `placedriver ctl upgrade formats`", ns.Name, meta.ExpireLocally)
