@@ -267,8 +267,7 @@ func anotherHistory(at *store.Sender, life Life) string {
 func asOfHistory(at *store.Sender, life Life, own event.Gap) store.Sender {
 	to := *at
 	switch {
-	case life.inherits(at):
-		to = store.Sender{Partitions: at.Partitions, Hash: at.Hash, RecoveredUntil: at.RecoveredUntil, Stream: at.Stream, Gap: at.Gap}
+	case life.inherits(at): // its time still holds, and shows a full sync which of the rows are only behind
 	case life.follows(at):
 		known := at.Time
 		if !at.Gap.Empty() {
