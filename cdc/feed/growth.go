@@ -16,8 +16,9 @@ type StartSource interface {
 // ErrNoStart means that a replica doesn't have its partition's first state. Another one may.
 var ErrNoStart error = &Error{Kind: Elsewhere, What: "feed: the replica doesn't keep the state at the growth"}
 
-// refuseOutgrown returns an error if a request starts in the partitions that the namespace had before it grew.
-func (s *subscription) refuseOutgrown(st *State) error {
+// followGrowth returns an error if a request starts in the partitions that the namespace had before it grew. One that
+// starts at the growth's own position starts after it, because no event is there.
+func (s *subscription) followGrowth(st *State) error {
 	g := st.Growth
 	if g == nil {
 		return nil
@@ -27,7 +28,9 @@ func (s *subscription) refuseOutgrown(st *State) error {
 	case *feedpb.SubscribeRequest_After:
 		start = from.After.GetPosition().Event()
 	case *feedpb.SubscribeRequest_At:
-		start = from.At.Event()
+		if start = from.At.Event(); start == g.Start {
+			s.req.From = &feedpb.SubscribeRequest_After{After: &feedpb.Resume{Position: from.At, History: s.req.History}}
+		}
 	case *feedpb.SubscribeRequest_Time:
 		if from.Time < g.Time {
 			return outgrown(s.name(), "that time", st)

@@ -18,7 +18,7 @@ import (
 // start returns a cursor before the first event that the request asks for. want is the position
 // that the request named. The entries that follow are checked against it.
 func (s *subscription) start(ctx context.Context, st State) (c *logScanner, want event.Position, err error) {
-	if err := s.refuseOutgrown(&st); err != nil {
+	if err := s.followGrowth(&st); err != nil {
 		return nil, want, err
 	}
 	switch from := s.req.From.(type) {
