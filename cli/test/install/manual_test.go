@@ -37,11 +37,10 @@ func TestManual(t *testing.T) {
 	sh.follow(three[:try])
 	want(t, sh.follow(three[try:backUp]), `\AOK\nbook\n3 of 3 data nodes live`)
 	want(t, sh.follow(three[backUp:drill]), `shop:\.json +1 .* intact`)
-	// These zones are 26 hours apart, so in one of them it is another night.
-	want(t, sh.run(`on $a 'env=/etc/zankv/backup-shop.env
-  for zone in Etc/GMT+12 Etc/GMT-14; do
-    echo TZ=$zone >> $env; systemctl start zankv-backup@shop || true; sed -i /^TZ=/d $env
-  done
+	// This zone is 24 hours ahead, so it is the next night there. No real one is at all times of the day.
+	want(t, sh.run(`{ printf TZif; head -c 32 /dev/zero; printf '\0\0\0\1\0\0\0\4\0\1\121\200\0\0DAY\0'; } | put $a tomorrow
+on $a 'env=/etc/zankv/backup-shop.env
+  echo TZ=/etc/zankv/tomorrow >> $env; systemctl start zankv-backup@shop; sed -i /^TZ=/d $env
   backup verify /backup/shop'`), `(?s)shop:\.json .* intact.*shop:\.json .* intact`)
 	want(t, sh.follow(three[drill:]), `\b1 key restored into drill`)
 	checkSecure(t, sh)
@@ -50,10 +49,17 @@ func TestManual(t *testing.T) {
 
 	move := readPage(t, "partitions.md")
 	link, switchOver, retire := move.find(t, "3."), move.find(t, "4."), move.find(t, "5.")
-	sh.follow(move[:1])
-	sh.follow(three[install:try])
-	sh.follow(move[1:link])
+	build := move.find(t, "1.")
 	w := startWriter(t, client(t, sh, old))
+	w.awaitWrites(t)
+	want(t, sh.follow(move[:build]), `(?s)changefeed archive-shop: .*namespace shop has 8 partitions`)
+	w.awaitWrites(t)
+	w.stop()
+	w.check(t, client(t, sh, old))
+	sh.follow(move[build : build+1])
+	sh.follow(three[install:try])
+	sh.follow(move[build+1 : link])
+	w = startWriter(t, client(t, sh, old)) // it trusts both clusters
 	w.awaitWrites(t)
 	sh.follow(move[link:switchOver])
 	w.awaitWrites(t)
