@@ -110,6 +110,7 @@ func allSections(o *Options) []Section {
 		agingSection(o, redis, one),
 		expirySection(o),
 		moveSection(o),
+		growthSection(o),
 		optimizeSection(o),
 		scrubSection(o),
 		manySection(o),

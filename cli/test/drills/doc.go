@@ -5,7 +5,7 @@
 // real broker. The commands come from deployments/manual/recovery.md and from what the tools print.
 //
 // A seed draws its clusters: one node or three, a third cluster, and up to 600 ms for a round trip between them.
-// A primary stops, freezes, is cut off, or loses its quorum. A switchover or failover is killed at any call, and a
+// Either may double its partitions. A primary stops, freezes, is cut off, or loses its quorum. A switchover or failover is killed at any call, and a
 // switchover also loses its network, or meets that of a second operator. Each operator has their own state files.
 // Half of the seeds go back by failback, in place of the single steps. The application writes meanwhile, and the
 // operators answer its questions either way. When a run is killed, the other operator goes on.

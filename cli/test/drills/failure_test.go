@@ -112,6 +112,8 @@ func (d *drill) replay(command string) {
 		left := "left alone: " + strings.Replace(n.String(), " db=", " in default_db", 1) + ":"
 		switch named, since := strings.Contains(said, left), d.contested(n) && d.keys[n].written > d.strayed[n]; {
 		case since && old.String() == d.keys[n].String():
+		case since && old.expireAt == 0 && d.keys[n].expireAt == 0 && onlyLists(said, n, "persist"):
+		case since && !d.keys[n].exists() && onlyLists(said, n, "lpop"):
 		case named != since && n.table() != "orders":
 			d.Fatalf("%s: written since: %v, left alone: %v", n, since, named)
 		case !named && !since:
@@ -119,6 +121,17 @@ func (d *drill) replay(command string) {
 		}
 	}
 	d.must(d.differences(d.primary))
+}
+
+// onlyLists reports whether loss lists only one op for a key. PERSIST and LPOP say nothing of the content that they leave.
+func onlyLists(said string, n name, op string) bool {
+	for line := range strings.Lines(said) {
+		f := strings.Fields(line)
+		if i := slices.Index(f, n.key); i >= 2 && strings.Contains(line, "_db1-") == (n.db == 1) && f[i-2] != op {
+			return false
+		}
+	}
+	return true
 }
 
 // reunite links the old primary again, and settles the keys that both clusters have changed.

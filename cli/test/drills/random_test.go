@@ -97,6 +97,9 @@ func (d *drill) proceedAtRandom() {
 	if d.mesh && d.oneIn(2) {
 		d.standby, d.third, d.report = d.third, d.standby, nil
 	}
+	if d.oneIn(4) {
+		d.grow(pick(d, d.primary, d.standby))
+	}
 	switch d.rng.IntN(12) {
 	case 0:
 		pick(d, d.backUp, d.undoMistake, d.undoMistake)()

@@ -8,11 +8,11 @@ import (
 
 // The link is refused for one cause after another, and its log has to show the second one too.
 func TestRestoredWithOtherPartitions(t *testing.T) {
-	play(t, 1, setup{}, func(d *drill) {
+	play(t, 1, setup{partitions: [2]int{2, 1}}, func(d *drill) {
 		d.work(40)
 		d.backUp()
 		d.failOver()
-		d.standby = d.build(d.standby.ID, d.standby.Partitions+1)
+		d.standby = d.build(d.standby.ID, 3) // a multiple would count as a growth
 		d.run("restore --nodes " + d.standby.GRPC + " --data data/backup")
 		d.link(d.standby)
 		pass(15 * time.Second)

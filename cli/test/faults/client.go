@@ -143,7 +143,7 @@ func (c *Conn) read() (string, error) {
 	return strings.Join(elements, " "), errors.Join(errs...)
 }
 
-// Key returns a key that ends with name and belongs to a partition, if the namespace hashes as Redis
+// Key returns a key that ends with name and belongs to one of the first partitions, if the namespace hashes as Redis
 // Cluster does. Any goroutine may call it.
 func (c *Cluster) Key(partition int, name string) string {
 	for i := 0; ; i++ {

@@ -105,6 +105,16 @@ func (d *Driver) SetReplicas(replicas int) {
 	d.Command(http.MethodPost, replicasPath(replicas))
 }
 
+// Grow orders the namespace to grow.
+func (d *Driver) Grow(partitions int) {
+	d.c.T.Helper()
+	d.Command(http.MethodPost, growPath(partitions))
+}
+
+func growPath(partitions int) string {
+	return fmt.Sprintf("/cluster/namespace/grow?namespace=%s&partitions=%d&allow_spanning=true", Namespace, partitions)
+}
+
 func drainPath(n *Node) string { return fmt.Sprintf("/cluster/node/remove?remove_node=%d", n.ID()) }
 
 func movePath(partition int, from *Node) string {

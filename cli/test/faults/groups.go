@@ -39,7 +39,10 @@ func (g *Group) Voters() (voters []*Replica) {
 
 // Groups asks all nodes that run and aren't isolated, and returns the groups by partition.
 func (c *Cluster) Groups() []Group {
-	groups := make([]Group, c.opts.Partitions)
+	groups, first := make([]Group, c.opts.Partitions), uint64(0)
+	if ns := c.Etcd.Store().View().Namespaces[Namespace]; ns != nil && ns.LastGrowth() != nil {
+		groups, first = make([]Group, len(ns.Partitions)), ns.GroupID(0)
+	}
 	for _, n := range c.Running() {
 		var replicas []*Replica
 		if n.isolated || n.Call(http.MethodGet, "/raft/stats?leader_only=false&namespace="+Namespace, &replicas) != nil {
@@ -48,6 +51,9 @@ func (c *Cluster) Groups() []Group {
 		for _, r := range replicas {
 			id, err := meta.ParsePartitionID(r.Partition)
 			c.Must(err)
+			if id.Number >= len(groups) || r.GroupID < first { // the node or etcd hasn't seen a growth yet
+				continue
+			}
 			g := &groups[id.Number]
 			r.Node, g.Replicas = n, append(g.Replicas, r)
 			if r.Leads() && (g.Leader == nil || r.Stat.Term > g.Leader.Stat.Term) {
@@ -95,7 +101,11 @@ func (c *Cluster) Settled() error {
 	if ns == nil {
 		return errors.New("etcd doesn't have the namespace")
 	}
-	for number, g := range c.Groups() {
+	groups := c.Groups()
+	if ns.Growing.Partitions != 0 || len(groups) != len(ns.Partitions) {
+		return errors.New("the namespace is growing")
+	}
+	for number, g := range groups {
 		if err := g.settled(ns.Replicas, &ns.Partitions[number].Placement); err != nil {
 			return fmt.Errorf("%s: %w", Partition(number), err)
 		}

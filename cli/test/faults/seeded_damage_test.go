@@ -62,7 +62,7 @@ func (s *storm) damageLog(r *rand.Rand) string {
 }
 
 func (s *storm) damageStore(r *rand.Rand) string {
-	n, p := s.victim(r), r.IntN(s.opts.Partitions)
+	n, p := s.victim(r), r.IntN(s.partitions())
 	if !s.mayHarm(p) || stormRaftID(n, p) == 0 {
 		return ""
 	}
@@ -107,6 +107,9 @@ func (s *storm) checkCanaries() {
 
 func (s *storm) alter(r *rand.Rand) string {
 	n, p := s.victim(r), r.IntN(s.opts.Partitions)
+	if s.growth.to != 0 { // the canaries are those of the first partitions
+		return ""
+	}
 	if !s.mayHarm(p) || !n.Running() || s.busy["disk of "+n.Name] || n.Alter(p, stormCanary, "canary=evil") != nil {
 		return ""
 	}

@@ -48,6 +48,9 @@ func stormRaftID(n *Node, partition int) (id uint64) {
 // mayHarm reports whether the partitions keep an intact majority if each loses one replica.
 func (s *storm) mayHarm(partitions ...int) bool {
 	groups := s.Groups()
+	if !s.grownOrNot(groups) {
+		return false
+	}
 	s.harmed = slices.DeleteFunc(s.harmed, func(h *stormHarm) bool { return h.over(&groups[h.partition]) })
 	for _, p := range partitions {
 		if leader := groups[p].Leader; leader == nil || len(leader.Conf.Voters) < 3 {
@@ -69,7 +72,7 @@ func (s *storm) harm(n *Node, rebuilt func(r, leader *Replica) bool, partitions 
 
 // held returns the partitions that have a directory on a node.
 func (s *storm) held(n *Node) (partitions []int) {
-	for p := range s.opts.Partitions {
+	for p := range s.partitions() {
 		if _, err := os.Stat(n.ReplicaDir(p)); err == nil {
 			partitions = append(partitions, p)
 		}
@@ -79,7 +82,7 @@ func (s *storm) held(n *Node) (partitions []int) {
 
 // move counts as harm, because the old replica leaves before the new one joins.
 func (s *storm) move(r *rand.Rand) string {
-	n, p := s.victim(r), r.IntN(s.opts.Partitions)
+	n, p := s.victim(r), r.IntN(s.partitions())
 	if !s.mayHarm(p) || stormRaftID(n, p) == 0 {
 		return ""
 	}

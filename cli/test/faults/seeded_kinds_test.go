@@ -25,6 +25,8 @@ var stormKinds = []stormKind{
 	{begin: (*storm).hang},
 	{begin: (*storm).slow},
 	{begin: (*storm).jumpClock},
+	{begin: (*storm).grow},
+	{begin: (*storm).grow},
 	{begin: (*storm).move, destroys: true},
 	{begin: (*storm).wipe, destroys: true},
 	{begin: (*storm).damageLog, destroys: true},
@@ -34,11 +36,9 @@ var stormKinds = []stormKind{
 
 // victim returns a random node. In half of the cases it is the leader of a partition, if that has one.
 func (s *storm) victim(r *rand.Rand) *Node {
-	n, partition := stormPick(r, s.Nodes), r.IntN(2*s.opts.Partitions)
-	if partition < s.opts.Partitions {
-		if leader := s.Groups()[partition].Leader; leader != nil {
-			return leader.Node
-		}
+	n, groups := stormPick(r, s.Nodes), s.Groups()
+	if partition := r.IntN(2 * len(groups)); partition < len(groups) && groups[partition].Leader != nil {
+		return groups[partition].Leader.Node
 	}
 	return n
 }

@@ -60,6 +60,7 @@ type storm struct {
 	altered []stormAlteration
 	outage  time.Time // the end of the last fault that took a node out of reach
 	wanted  stormWanted
+	growth  stormGrowth
 	busy    map[string]bool // the things that a lasting fault occupies
 }
 
@@ -138,10 +139,11 @@ func (s *storm) repaired() error {
 	for _, n := range s.Nodes {
 		s.Must(n.Exit())
 	}
+	s.abortBlockedGrowth()
+	s.forgiveCopies() // a tie also holds up the removal of replicas
 	if err := s.Settled(); err != nil {
 		return err
 	}
-	s.forgiveCopies()
 	if err := s.Equal(); err != nil {
 		return err
 	}

@@ -24,6 +24,8 @@ type Sinks struct {
 		sync.Mutex
 		ends map[stream]uint64 // the highest index that has arrived
 		last map[string]time.Time
+		// values has, for each KEY=VALUE, the positions at which it has arrived.
+		values map[string]map[event.Position]bool
 	}
 }
 
@@ -37,7 +39,15 @@ type stream struct {
 func newSinks(c *Cluster) *Sinks {
 	s := &Sinks{c: c}
 	s.mu.ends, s.mu.last = map[stream]uint64{}, map[string]time.Time{}
+	s.mu.values = map[string]map[event.Position]bool{}
 	return s
+}
+
+// Changes returns the number of different events that have written KEY=VALUE.
+func (s *Sinks) Changes(value string) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.mu.values[value])
 }
 
 func (s *Sinks) options(p *process) datanode.Changefeeds {
@@ -122,6 +132,13 @@ func (w *sinkWriter) Event(_ context.Context, st *event.Stamp, ev *event.Event, 
 		w.c.T.Errorf("changefeed %+v has a gap from %d to %s", w.stream, end, st.Prev)
 	}
 	w.mu.last[w.stream.id] = time.Now()
+	for i := range ev.Mutations {
+		value := fmt.Sprintf("%s=%s", ev.Mutations[i].Key, ev.Mutations[i].Value)
+		if w.mu.values[value] == nil {
+			w.mu.values[value] = map[event.Position]bool{}
+		}
+		w.mu.values[value][st.Position] = true
+	}
 	w.reachLocked(st.Position, st, ev.Time)
 	return nil
 }

@@ -44,6 +44,7 @@ type Writer struct {
 		writes     int
 		keys       [][]*key      // by partition; the first ones are overwritten
 		acks       [][]time.Time // by partition
+		values     []string      // KEY=VALUE of the acknowledged writes
 		idle       map[*Node][]*Conn
 		violations []error
 		failures   []error
@@ -165,6 +166,7 @@ func (w *Writer) writeAndRead(partition int) {
 	}
 	if err == nil {
 		w.mu.acks[partition] = append(w.mu.acks[partition], time.Now())
+		w.mu.values = append(w.mu.values, k.name+"="+value)
 	}
 	w.mu.Unlock()
 	w.readAndRelease(k)

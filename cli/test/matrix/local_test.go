@@ -40,7 +40,7 @@ func (w *world) removeMidway(t *testing.T) {
 	for _, name := range []string{"removal by expiry", removedLocally} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w.run(t, folding, []kind{{name, 0, lines(0, toRemove), lines(0, removal)}, warnedOf})
+			w.run(t, folding, []kind{{name, 0, lines(0, toRemove), lines(0, removal)}, warnedOf}, false)
 		})
 	}
 }

@@ -23,6 +23,8 @@ type path struct {
 	run func(*trip) end
 	// shares says that the path only reads from its source, so others can use the same one.
 	shares bool
+	// continues says that the path goes on by itself when its source grows.
+	continues bool
 	// keysOnly says that the path is the change stream, whose lines are about keys. It warns of libraries.
 	keysOnly bool
 	// noIndexes says that the path is Redis's replication, which leaves the definitions of indexes out.
@@ -52,14 +54,20 @@ const pathsAtOnce = 3
 func TestMatrix(t *testing.T) {
 	testkit.NeedsProcess(t)
 	w := newWorld(t)
-	w.run(t, paths, kinds)
+	w.run(t, paths, kinds, false)
+	t.Run("across a growth", func(t *testing.T) {
+		w.run(t, slices.DeleteFunc(slices.Clone(paths), func(p path) bool { return !p.continues }), kinds, true)
+	})
 	t.Run("midway", w.removeMidway)
 }
 
-// run sends kinds along paths.
-func (w *world) run(t *testing.T, paths []path, kinds []kind) {
+// run sends kinds along paths. With grows, the shared source gets its second partition between the phases.
+func (w *world) run(t *testing.T, paths []path, kinds []kind, grows bool) {
 	var all sync.WaitGroup
-	shared := w.newStory(t, w.cluster(t, "dc-a", 2, policy(kinds)...), kinds)
+	shared := w.newStory(t, w.cluster(t, "dc-a", map[bool]int{false: 2, true: 1}[grows], policy(kinds)...), kinds)
+	if grows {
+		shared.between = func() error { return w.grow(t.Context(), shared.cluster, 2) }
+	}
 	turns := make(chan struct{}, pathsAtOnce)
 	shared.pending.Add(1) // until all paths have begun
 	for _, p := range paths {

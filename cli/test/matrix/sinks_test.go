@@ -75,11 +75,11 @@ func (tr *trip) feed(id, uri string) {
 
 func intoKafka(tr *trip) end {
 	broker := tr.broker()
-	tr.feed("kafka", "kafka://"+broker+"/{namespace}")
+	tr.feed("kafka", "kafka://"+broker+"/"+tr.topic("{namespace}"))
 	return folded(func(lines *bytes.Buffer) error {
 		for _, name := range tr.story.databases() {
 			for _, number := range []string{"0", "1"} {
-				done := tr.try("kcat", "-C", "-e", "-q", "-b", broker, "-t", name, "-p", number, "-f", "%s")
+				done := tr.try("kcat", "-C", "-e", "-q", "-b", broker, "-t", tr.topic(name), "-p", number, "-f", "%s")
 				if lines.WriteString(done.Stdout); done.Code != 0 {
 					return done.Err()
 				}
@@ -119,18 +119,18 @@ func intoDirectory(tr *trip) end {
 }
 
 func intoBucket(tr *trip) end {
-	uri := tr.bucket.URI("archive")
+	uri := tr.bucket.URI(tr.topic("archive"))
 	tr.feed("bucket", uri)
 	return tr.archived(uri)
 }
 
 func intoParquet(tr *trip) end {
-	tr.feed("parquet", tr.bucket.URI("lake")+"&format=parquet&upload-every=1s")
+	tr.feed("parquet", tr.bucket.URI(tr.topic("lake"))+"&format=parquet&upload-every=1s")
 	type row struct {
 		Line string `parquet:"line"`
 	}
 	return folded(func(lines *bytes.Buffer) error {
-		files, err := filepath.Glob(filepath.Join(tr.bucket.Folder, s3test.Bucket, "lake/*/*.parquet"))
+		files, err := filepath.Glob(filepath.Join(tr.bucket.Folder, s3test.Bucket, tr.topic("lake"), "*/*.parquet"))
 		for _, file := range files {
 			rows, failed := parquet.ReadFile[row](file)
 			for _, r := range rows {
@@ -144,7 +144,7 @@ func intoParquet(tr *trip) end {
 
 func intoRedisStream(tr *trip) end {
 	address := tr.redis(tr.TempDir()).Addr()
-	tr.feed("stream", "redis://"+address+"/{namespace}")
+	tr.feed("stream", "redis://"+address+"/"+tr.streamName())
 	return folded(func(lines *bytes.Buffer) error {
 		r := reader{ctx: tr.Context(), c: connect(address, 0)}
 		for _, key := range r.strings("KEYS", "*") {
@@ -178,7 +178,7 @@ func intoNATS(tr *trip) end {
 	tr.Cleanup(conn.Close)
 	js, err := jetstream.New(conn)
 	must(tr.T, err)
-	tr.feed("nats", s.ClientURL()+"/{namespace}")
+	tr.feed("nats", s.ClientURL()+"/"+tr.streamName())
 	return folded(func(lines *bytes.Buffer) error {
 		streams := js.ListStreams(tr.Context())
 		for info := range streams.Info() {

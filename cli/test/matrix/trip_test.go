@@ -91,6 +91,7 @@ type story struct {
 	kinds         []kind
 	before, after content        // the cluster's content at the end of each phase
 	pending       sync.WaitGroup // the paths that aren't ready for the second phase
+	between       func() error   // runs before the second phase; it may be nil
 	change        func() error   // runs the second phase, once
 }
 
@@ -102,7 +103,11 @@ func (w *world) newStory(t *testing.T, source *cluster, kinds []kind) *story {
 	s.before, err = s.tell(t.Context(), func(k kind) []command { return k.before })
 	must(t, err)
 	s.change = sync.OnceValue(func() (err error) {
-		s.pending.Wait()
+		if s.pending.Wait(); s.between != nil {
+			if err := s.between(); err != nil {
+				return err
+			}
+		}
 		if s.after, err = s.tell(t.Context(), func(k kind) []command { return k.after }); err != nil {
 			return err
 		}
