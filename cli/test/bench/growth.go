@@ -27,14 +27,12 @@ func growthSection(o *Options) Section {
 		Name: growthName, About: "1 partition grows to 2 on 3 nodes while 8 clients write, with a tenth and ten times --keys",
 		Systems: []System{growing{o}},
 	}
-	for size, keys := range map[string]int{"small": o.Keys / 10, "large": 10 * o.Keys} {
-		s.Measurements = append(s.Measurements, Measurement{
-			Name: "growth, " + size, Turn: turnMove, Longer: 30 * time.Minute,
-			Run: func(ctx context.Context) (Samples, error) { return growing{o}.measure(ctx, "growth."+size, keys) },
-		})
-	}
 	for _, size := range []string{"small", "large"} {
-		name := "growth." + size
+		name, keys := "growth."+size, map[string]int{"small": o.Keys / 10, "large": 10 * o.Keys}[size]
+		s.Measurements = append(s.Measurements, Measurement{
+			Name: name, Turn: turnMove, Longer: 30 * time.Minute,
+			Run: func(ctx context.Context) (Samples, error) { return growing{o}.measure(ctx, name, keys) },
+		})
 		s.Rows = append(s.Rows,
 			Row{What: size + ": longest pause of a client, s", Of: name + ".pause.s", AtMost: 2},
 			Row{What: size + ": seconds / Valkey's slot migration", Of: name + ".s", Over: name + ".valkey.s"},
