@@ -79,6 +79,8 @@ const nodeRoutes = `
 400 POST /switch body
 200 GET /switch/PARTITION default-0
 400 POST /switch/PARTITION body
+200 GET /growth/NAMESPACE?partitions=2 room_bytes
+400 POST /growth/NAMESPACE/STEP attempt
 200 POST /cdc/consumer/PARTITION?id=reader reader
 200 GET /logsync/stats log_synced
 200 GET /syncer/runnings
@@ -144,6 +146,8 @@ const driverRoutes = `
 400 GET /cluster/node/safe-to-stop node is missing
 200 POST /cluster/namespace/create?namespace=other&partition_num=1&replicator=1 other
 200 POST /cluster/namespace/meta/update?namespace=other&optimizefsync=true other
+200 POST /cluster/namespace/grow?namespace=other&partitions=2&dry_run=true obstacles
+409 DELETE /cluster/namespace/grow?namespace=other isn't growing
 200 POST /cluster/namespace/delete?namespace=other other
 200 POST /cluster/namespace/undelete?namespace=other other
 200 DELETE /cluster/namespace/delete?namespace=other&partition=** other
@@ -167,7 +171,7 @@ const driverRoutes = `
 `
 
 var placeholders = strings.NewReplacer(
-	"PARTITION", "default-0", "NAMESPACE", "default", "TABLE", "users", "OTHER", "other",
+	"PARTITION", "default-0", "NAMESPACE", "default", "TABLE", "users", "OTHER", "other", "STEP", "hold",
 )
 
 // TestAllHTTPRoutes sends a request to every route of both programs. The table, the routes in the
