@@ -29,9 +29,9 @@ type GrowingSink interface {
 	CheckGrowth(ctx context.Context, cluster, namespace string, partitions uint32) error
 }
 
-// HurriedWriter is a Writer that may hold back what was flushed, to write it together with more.
+// HurriedWriter is a Writer that may delay a flushed batch, to add later events to it.
 type HurriedWriter interface {
-	// Hurry has that written at once.
+	// Hurry sends the delayed batches at once.
 	Hurry()
 }
 

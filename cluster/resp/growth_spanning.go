@@ -38,7 +38,7 @@ func (s *Spanning) add(namespace, name string) {
 	s.seen[namespace][name] = true
 }
 
-// spanned is a connection's memory of what it has reported to Spanning, so that it takes the lock only once for each.
+// spanned lists the commands that a connection has reported to Spanning, so that each takes the lock only once.
 type spanned struct {
 	ns    *Namespace
 	specs []*command.Spec

@@ -18,7 +18,7 @@ import (
 	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
-// Report says what a growth needs, and what keeps it from happening.
+// Report lists the obstacles to a growth, the disk space for its copies, and its effect on readers.
 type Report struct {
 	Namespace string             `json:"namespace"`
 	From      int                `json:"from"`
