@@ -39,6 +39,19 @@ func (s *source) startSentinel(t *testing.T) *redis.SentinelClient {
 	return c
 }
 
+// promote has Sentinel promote the replica. Sentinel disconnects the clients of each server whose role it changes. So
+// the replica isn't asked meanwhile, and Sentinel forgets the old master before it can demote it.
+func promote(t *testing.T, sentinel *redis.SentinelClient, replica *source) {
+	testkit.Await(t, "the failover", func() error { return sentinel.Failover(t.Context(), "shop").Err() })
+	testkit.Eventually(t, "the replica is promoted", func() bool {
+		master, err := sentinel.GetMasterAddrByName(t.Context(), "shop").Result()
+		must(t, err)
+		return strings.Join(master, ":") == replica.address()
+	})
+	must(t, sentinel.Remove(t.Context(), "shop").Err())
+	replica.Client = connect(t, replica.address(), 0)
+}
+
 // orders writes numbers to each server that takes them, and keeps the large keys busy.
 type orders struct {
 	stop  func()
@@ -109,8 +122,7 @@ func failDuringCutover(t *testing.T, step, fault string, delay time.Duration) {
 	}
 	must(t, wait.For(t.Context(), delay))
 	if fault == "fails over" {
-		testkit.Await(t, "the failover", func() error { return sentinel.Failover(t.Context(), "shop").Err() })
-		testkit.Eventually(t, "the replica is promoted", func() bool { return replica.info(t, "role") == "master" })
+		promote(t, sentinel, replica)
 	} else if master.Kill(); fault == "restarts empty" {
 		must(t, master.Start())
 	}
