@@ -23,6 +23,7 @@ const (
 	// unanswered is the number of batches that a connection may have sent without an answer.
 	unanswered  = 16
 	replyWithin = time.Minute
+	closeWithin = 10 * time.Second
 )
 
 // passing is a failure after which the work is done again.
@@ -68,6 +69,12 @@ type conn struct {
 	}
 }
 
+func newConn(socket net.Conn) *conn {
+	c := &conn{net: socket, sent: make(chan batch, unanswered), over: make(chan struct{})}
+	go c.read()
+	return c
+}
+
 // errPassword means that a node refuses the password. A node that just started does so, too,
 // because it doesn't know the namespace yet.
 var errPassword = errors.New("wrong password")
@@ -89,8 +96,7 @@ func dial(address string, o *Options) (*conn, error) {
 	if err != nil {
 		return nil, &passing{err}
 	}
-	c := &conn{net: socket, sent: make(chan batch, unanswered), over: make(chan struct{})}
-	go c.read()
+	c := newConn(socket)
 	user, password := login.Auth(database.Home(o.Namespace, o.NewDatabase))
 	c.command("AUTH", nil, []byte(user), []byte(password))
 	if o.NewDatabase != 0 {
@@ -106,11 +112,13 @@ func dial(address string, o *Options) (*conn, error) {
 	return c, nil
 }
 
-// close ends the connection. Commands that weren't answered may still take effect.
+// close ends the connection when the sent commands are answered, or after closeWithin. An unanswered RPUSH could take
+// effect after the next run has written its list again, and would double items.
 func (c *conn) close() {
 	close(c.sent)
-	c.net.Close()
+	defer time.AfterFunc(closeWithin, func() { c.net.Close() }).Stop()
 	<-c.over
+	c.net.Close()
 }
 
 // command adds a command to the batch. A nil key is none. The op is valid until the next command.

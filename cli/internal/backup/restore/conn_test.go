@@ -2,8 +2,12 @@ package restore
 
 import (
 	"errors"
+	"io"
+	"net"
 	"testing"
+	"time"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cluster/local"
 )
@@ -73,5 +77,22 @@ func TestConn(t *testing.T) {
 	}
 	if _, err := dial(s.Client.Options().Addr, &Options{Namespace: "nope"}); !errors.Is(err, errPassword) {
 		t.Error(err)
+	}
+}
+
+// A command that is still on its way could follow those of the next run. A silent node only delays the end.
+func TestCloseAwaitsAnswers(t *testing.T) {
+	for delay, want := range map[time.Duration]time.Duration{time.Second: time.Second, time.Hour: closeWithin} {
+		testkit.Bubble(t, func(t *testing.T) {
+			ours, node := net.Pipe()
+			go func() { _, _ = io.Copy(io.Discard, node) }()
+			defer time.AfterFunc(delay, func() { _, _ = io.WriteString(node, ":1\r\n") }).Stop()
+			c, began := newConn(ours), time.Now()
+			c.command("RPUSH", []byte("list"), []byte("item"))
+			c.flush()
+			if c.close(); time.Since(began) != want {
+				t.Errorf("with an answer after %s, it closes after %s", delay, time.Since(began))
+			}
+		})
 	}
 }
