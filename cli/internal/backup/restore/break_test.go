@@ -122,30 +122,61 @@ func TestBreakAnywhere(t *testing.T) {
 	}
 }
 
-// If somebody empties the target after a break, the next run doesn't begin in the middle.
+// breakBetweenFiles writes two files that have one key each, and restores only the first. It returns their directory.
+func breakBetweenFiles(t *testing.T, s *pairtest.Side, k key) string {
+	t.Helper()
+	dir := t.TempDir()
+	for _, table := range []string{"a", "b"} {
+		write(t, dir, backupfmt.Header{Namespace: "default", Table: table, Type: backupfmt.Set}, true, k)
+	}
+	for n := 0; ; n++ {
+		broken := &countdown{Context: t.Context()}
+		broken.n.Store(int64(n))
+		counts, err := bring(broken, t, s, dir, nil)
+		if err == nil {
+			t.Fatal("it never broke off between the files")
+		}
+		if counts.Restored == 1 {
+			return dir
+		}
+	}
+}
+
+// If somebody empties the target after a break, the next run doesn't begin in the middle. Otherwise it does.
 func TestEmptiedMeanwhile(t *testing.T) {
 	s := pairtest.NewSide(t, "dc-a", 2)
 	ctx := t.Context()
-	dir := t.TempDir()
-	for _, table := range []string{"a", "b"} {
-		write(t, dir, backupfmt.Header{Namespace: "default", Table: table, Type: backupfmt.Set}, true, key{name: "1", parts: [][]string{{"m"}}})
-	}
-	for n := 0; ; n++ {
-		broken := &countdown{Context: ctx}
-		broken.n.Store(int64(n))
-		if _, err := bring(broken, t, s, dir, nil); err == nil {
-			t.Fatal("it never broke off between the files")
+	for _, k := range []key{
+		{name: "small", parts: [][]string{{"m"}}},
+		{name: "expiring", parts: [][]string{{"m"}}, facts: backupfmt.Facts{ExpireAt: 1 << 42}},
+		{name: "large", parts: [][]string{numbered("m", 70)}},
+	} {
+		for _, want := range []string{"resuming", "starting over"} {
+			dir, said := breakBetweenFiles(t, s, k), ""
+			if want == "starting over" {
+				if err := s.Client.FlushDB(ctx).Err(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			counts, err := bring(ctx, t, s, dir, func(o *Options) { o.Say = func(line string) { said += line } })
+			there := s.Client.Exists(ctx, "a:"+k.name, "b:"+k.name).Val()
+			if err != nil || counts.Restored != 2 || there != 2 || !strings.Contains(said, want) {
+				t.Errorf("%s: %d keys after %+v, %v and %q: want 2 and %q", k.name, there, counts, err, said, want)
+			}
 		}
-		if s.Client.Exists(ctx, "a:1").Val() == 1 {
-			break
-		}
 	}
-	if err := s.Client.FlushDB(ctx).Err(); err != nil {
-		t.Fatal(err)
+}
+
+// Keys that have expired since the break say nothing about the target.
+func TestWitnessesExpire(t *testing.T) {
+	var all witnesses
+	all.add(&witness{key: []byte("lasting"), expiry: never})
+	for i := range int64(2 * maxWitnesses) {
+		all.add(&witness{key: fmt.Append(nil, i), expiry: i})
 	}
-	counts, err := bring(ctx, t, s, dir, nil)
-	if err != nil || counts.Restored != 2 || s.Client.Exists(ctx, "a:1", "b:1").Val() != 2 {
-		t.Errorf("%+v, %v", counts, err)
+	all.dropExpired(2*maxWitnesses - 2)
+	if got := fmt.Sprintf("%s", all.Keys); got != "[lasting 15]" {
+		t.Errorf("got %s", got)
 	}
 }
 

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -43,21 +44,8 @@ type noted struct {
 	Limits Limits `json:"limits,omitzero"`
 	// Claimed is a large collection that --if-absent found missing, and began.
 	Claimed []byte `json:"claimed,omitzero"`
-	// Witnesses are some of the restored keys that don't expire. They tell later whether the target still
-	// has what was restored.
-	Witnesses [][]byte `json:"witnesses,omitempty"`
-	// Sums are the checksums of the witnesses' content, or 0 if the login may not read it. Earlier releases
-	// note none.
-	Sums []uint32 `json:"sums,omitempty"`
+	witnesses
 }
-
-// witness is a restored key, with the checksum of its content once the target has answered.
-type witness struct {
-	key []byte
-	sum uint32
-}
-
-const maxWitnesses = 8
 
 const journalStart = ".restore-"
 
@@ -115,9 +103,7 @@ func openJournal(ctx context.Context, r *run, cluster string) (*journal, error) 
 		r.Say("an earlier run skipped keys under other limits: starting over")
 		return j, nil
 	}
-	if len(old.Sums) != len(old.Witnesses) {
-		old.Sums = make([]uint32, len(old.Witnesses))
-	}
+	old.dropExpired(r.Now().UnixMilli())
 	there, err := r.agrees(ctx, &old)
 	if err != nil {
 		return nil, err
@@ -132,26 +118,17 @@ func openJournal(ctx context.Context, r *run, cluster string) (*journal, error) 
 	return j, nil
 }
 
-// agrees reports whether the target has the witnesses as they were restored. Without checksums, and if existing
-// keys are left alone anyway, one existing witness is enough.
-func (r *run) agrees(ctx context.Context, old *noted) (agrees bool, err error) {
-	if len(old.Witnesses) == 0 {
-		return true, ctx.Err()
-	}
+// agrees reports whether the target has the witnesses as they were restored. If existing keys are left alone anyway,
+// one of them is enough. So is the claimed collection, whose first pieces a new run would take for an existing key.
+func (r *run) agrees(ctx context.Context, old *noted) (bool, error) {
 	if err := r.connect(); err != nil {
 		return false, err
 	}
-	c, sums, exist := r.conns[0], make([]uint32, len(old.Sums)), make([]string, len(old.Sums))
-	for i, key := range old.Witnesses {
-		c.command("EXISTS", key).answer = &exist[i]
-		if old.Sums[i] != 0 {
-			c.command("DUMP", key).sum = &sums[i]
-		}
+	present, unchanged, err := old.ask(r.conns[0])
+	if err == nil && !present && old.Claimed != nil {
+		present, err = r.conns[0].exists(old.Claimed)
 	}
-	if err := c.wait(); err != nil {
-		return false, err
-	}
-	return slices.Contains(exist, ":1") && (r.IfAbsent || slices.Equal(sums, old.Sums)), ctx.Err()
+	return present && (r.IfAbsent || unchanged), cmp.Or(err, ctx.Err())
 }
 
 // reach notes that all keys before a place are restored. The file may lag behind for windowTime,
@@ -159,11 +136,8 @@ func (r *run) agrees(ctx context.Context, old *noted) (agrees bool, err error) {
 func (j *journal) reach(at place, counts Counts, witness *witness) error {
 	j.place, j.Claimed = at, nil
 	j.Counts.Add(counts)
-	if witness != nil {
-		if len(j.Witnesses) == maxWitnesses {
-			j.Witnesses, j.Sums = j.Witnesses[1:], j.Sums[1:]
-		}
-		j.Witnesses, j.Sums = append(j.Witnesses, witness.key), append(j.Sums, witness.sum)
+	if witness.expiry != 0 {
+		j.add(witness)
 	}
 	if time.Since(j.saved) < windowTime {
 		return nil

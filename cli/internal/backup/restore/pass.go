@@ -37,7 +37,7 @@ type pass struct {
 	window  int // bytes of records since the last wait
 	waited  time.Time
 	allowed int64 // keys that the pace allows now
-	witness *witness
+	witness witness
 
 	// Of the current key:
 	key   []byte
@@ -142,9 +142,11 @@ func wrongPassword(namespace string) error {
 }
 
 func (r *run) disconnect() {
+	var closing sync.WaitGroup
 	for _, c := range r.conns {
-		c.close()
+		closing.Go(c.close)
 	}
+	closing.Wait()
 	r.conns = nil
 }
 
@@ -196,11 +198,14 @@ func (p *pass) wait() error {
 
 // settle waits, and notes that all keys before a place are restored.
 func (p *pass) settle(at place) error {
+	if w := &p.witness; w.small {
+		p.of(w.key).command("DUMP", w.key).sum = &w.sum
+	}
 	if err := p.wait(); err != nil {
 		return err
 	}
-	err := p.journal.reach(at, p.counts, p.witness)
-	p.counts, p.witness = Counts{}, nil
+	err := p.journal.reach(at, p.counts, &p.witness)
+	p.counts, p.witness = Counts{}, witness{}
 	return err
 }
 
@@ -240,9 +245,8 @@ func (p *pass) record(rec *backupfmt.Record) error {
 	default:
 		p.more(c, rec)
 	}
-	if rec.Facts.ExpireAt == 0 && rec.Begins && rec.Ends && p.witness == nil {
-		p.witness = &witness{key: slices.Clone(p.key)}
-		c.command("DUMP", p.key).sum = &p.witness.sum
+	if rec.Ends {
+		p.witness.consider(p.key, rec)
 	}
 	p.window += len(c.next.data) - before
 	if len(c.next.data) >= batchBytes {

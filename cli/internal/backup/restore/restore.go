@@ -165,7 +165,7 @@ func Run(ctx context.Context, o Options, contents []backupdir.Content, top *repl
 			return r.journal.Counts, errors.Join(err, r.journal.leave())
 		}
 	}
-	if o.Keep && len(r.journal.Witnesses) > 0 { // without one, a later run couldn't notice a FLUSHDB
+	if o.Keep && len(r.journal.witnesses.Keys) > 0 { // without a witness, no later run would trust the journal
 		return r.journal.Counts, r.journal.save()
 	}
 	return r.journal.Counts, r.journal.remove()
