@@ -23,6 +23,7 @@
 //	expiry_test.go     keys that expire
 //	namespace_test.go  zankv namespace create, and the effect of its settings
 //	flush_test.go      FLUSHDB under load
+//	growth_test.go     each kind of client, while its namespace grows
 //	disk_test.go       a full disk and a failing fsync, which baddisk_test.go simulates
 //	behind_test.go     a replica whose position is no longer in the others' logs
 //

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	sdk "github.com/youzan/go-zanredisdb"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/processes"
@@ -24,6 +25,7 @@ var built processes.Binaries
 
 func TestMain(m *testing.M) {
 	redis.SetLogger(quiet{})
+	sdk.SetLogger(0, nil)
 	code, err := run(m)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

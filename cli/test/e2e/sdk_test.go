@@ -32,7 +32,6 @@ const (
 // TestOriginalSDK runs youzan/go-zanredisdb against nodes and placement drivers.
 func TestOriginalSDK(t *testing.T) {
 	t.Parallel()
-	sdk.SetLogger(0, nil)
 	c := startSDKCluster(t)
 	for _, ns := range []string{sdkGateway, sdkRouted, sdkNoForward} {
 		t.Run(ns, func(t *testing.T) {
@@ -77,15 +76,19 @@ func startSDKCluster(t *testing.T) *sdkCluster {
 		return err
 	})
 	c.lookup = c.Drivers[1-slices.Index(c.Drivers, leading)].Address
+	c.createNamespaces(t, leading.Address, 3)
+	return c
+}
+
+func (c *sdkCluster) createNamespaces(t *testing.T, driver string, partitions int) {
 	for ns, settings := range map[string]string{
 		sdkGateway:   "",
 		sdkRouted:    "&sdk_routing=true&password=" + sdkPassword,
 		sdkNoForward: "&partition_hash=murmur3&forward=false",
 	} {
-		path := "/cluster/namespace/create?partition_num=3&replicator=3&namespace=" + ns + settings
-		testkit.Await(t, "namespace "+ns, func() error { return post(t, leading.Address, path) })
+		path := fmt.Sprintf("/cluster/namespace/create?partition_num=%d&replicator=3&namespace=%s", partitions, ns+settings)
+		testkit.Await(t, "namespace "+ns, func() error { return post(t, driver, path) })
 	}
-	return c
 }
 
 func post(t *testing.T, addr, path string) error {
