@@ -27,7 +27,7 @@ func gatewayFor(r *http.Request, v *meta.View, ns *meta.NamespaceView) (gateway 
 	host, _, _ := net.SplitHostPort(r.RemoteAddr)
 	first := int(crc32.ChecksumIEEE([]byte(host)) % uint32(len(ns.Partitions)))
 	for i := range ns.Partitions {
-		n := v.Nodes[ns.Partitions[(first+i)%len(ns.Partitions)].Leader.Node]
+		n := v.Nodes[leaderForClients(ns, (first+i)%len(ns.Partitions))]
 		if n != nil && n.Live {
 			return n
 		}

@@ -41,6 +41,12 @@ func TestGateway(t *testing.T) {
 	want("curl", "curl/8", "?epoch=0", none)
 	v.Nodes[1].Live, v.Nodes[2].Live = false, false
 	want("without live nodes", sdk, "?epoch=0", "map[1:true 2:true 3:true]")
+	for i := range ns.Partitions {
+		ns.Partitions[i] = meta.PartitionView{Placement: meta.Placement{Nodes: []meta.NodeID{2, 1}}}
+	}
+	want("before the first election", sdk, "?epoch=0", none)
+	ns.Growths = make([]meta.Growth, 1)
+	want("before the first election after a growth", sdk, "?epoch=0", "map[2:true]")
 	ns.Forward = false
 	want("without forwarding", sdk, "?epoch=0", none)
 	ns.Forward, ns.SDKRouting = true, true

@@ -100,6 +100,16 @@ type partitionNodes struct {
 	Replicas []dataNode `json:"replicas"`
 }
 
+// leaderForClients returns a partition's leader, or 0. Until the first election after a growth it returns the node
+// that will campaign, which holds the commands. Without a leader, the SDK fails until its next periodic query.
+func leaderForClients(ns *meta.NamespaceView, partition int) meta.NodeID {
+	p := &ns.Partitions[partition]
+	if p.Leader.Node == 0 && ns.LastGrowth() != nil && len(p.Placement.Nodes) > 0 {
+		return p.Placement.Nodes[0]
+	}
+	return p.Leader.Node
+}
+
 // query answers GET /query/<namespace>. With the epoch of an earlier answer it returns 304 if
 // nothing has changed.
 func (d *Driver) query(r *http.Request) (any, error) {
@@ -121,7 +131,7 @@ func (d *Driver) query(r *http.Request) (any, error) {
 	partitions := make(map[int]partitionNodes, len(ns.Partitions))
 	for i := range ns.Partitions {
 		p := &ns.Partitions[i]
-		one := partitionNodes{Leader: describe(v.Nodes[p.Leader.Node]), Replicas: []dataNode{}}
+		one := partitionNodes{Leader: describe(v.Nodes[leaderForClients(ns, i)]), Replicas: []dataNode{}}
 		for _, id := range p.Placement.Nodes {
 			if n := v.Nodes[id]; n != nil {
 				one.Replicas = append(one.Replicas, describe(n))
