@@ -16,6 +16,11 @@ import (
 const (
 	splitRows   = 1024 // of a slice: about 2 ms
 	flushAtOnce = 16
+	// sliceWeight is a slice's cost as a multiple of its duration. The children's engines flush and compact its rows
+	// in the background, and each write of a client is repeated in them.
+	sliceWeight = 4
+	// estimatePause is the pause after an estimate of the progress, as a multiple of its duration. Writes wait for it.
+	estimatePause = 100
 )
 
 // copies are the stores of the partitions that will replace a replica. Their slices are paced like those of an
@@ -25,6 +30,9 @@ type copies struct {
 	split *store.Split
 	into  store.Partitioning
 	pace  pacer
+	// progress is the last estimate. The next one is due at estimateAt.
+	progress   float64
+	estimateAt time.Time
 
 	// using guards engines, and is held during a flush. A mutex would stop the clock of a test meanwhile.
 	using   chan struct{}
@@ -34,6 +42,15 @@ type copies struct {
 func (c *copies) lock() (unlock func()) {
 	c.using <- struct{}{}
 	return func() { <-c.using }
+}
+
+// estimate returns a recent estimate of the progress.
+func (c *copies) estimate() float64 {
+	if start := time.Now(); !start.Before(c.estimateAt) || c.split.Complete() {
+		c.progress = c.split.Progress()
+		c.estimateAt = start.Add(estimatePause * time.Since(start))
+	}
+	return c.progress
 }
 
 // CopyState describes a replica's copies.
@@ -76,6 +93,7 @@ func (g Growth) BeginCopy(partitions uint32, dir func(number uint32) string) err
 		c := &r.copies
 		defer c.lock()()
 		c.split, c.into, c.engines, taken = r.store.BeginSplit(into, numbers, engines), into, engines, true
+		c.estimateAt = time.Time{}
 		return nil
 	})
 	if !taken {
@@ -110,7 +128,7 @@ func (a *applier) endCopies() error {
 func (g Growth) Copies() (s CopyState) {
 	if err := g.do(func() error {
 		if c := &g.r.copies; c.split != nil {
-			s = CopyState{c.into.Partitions, c.split.Progress(), c.split.Complete(), c.split.Err()}
+			s = CopyState{c.into.Partitions, c.estimate(), c.split.Complete(), c.split.Err()}
 		}
 		return nil
 	}); err != nil {
@@ -128,7 +146,7 @@ func (a *applier) copyRows() {
 	if start := time.Now(); c.pace.due(start) {
 		c.split.Step(splitRows)
 		now := time.Now()
-		c.pace.pause(a.opts.BuildPace.after(now.Sub(start), now), c.split.Due())
+		c.pace.pause(a.opts.BuildPace.after(sliceWeight*now.Sub(start), now), c.split.Due())
 	}
 }
 

@@ -133,16 +133,18 @@ func (p *Split) Complete() bool { return p.err == nil && bytes.Equal(p.compared,
 // Due reports whether Step has something to do.
 func (p *Split) Due() bool { return p.err == nil && !p.Complete() }
 
-// Progress estimates the share of the work that is done, from 0 to 1.
+// Progress estimates the share of the work that is done, from 0 to 1. That takes a walk over the engine's memtables.
 func (p *Split) Progress() float64 {
-	size := func(below []byte) float64 {
-		n, _ := p.s.engine.Size(firstRow, below) // an unknown size shows no progress
-		return float64(n)
-	}
 	if p.Complete() {
 		return 1
 	}
-	return min((size(p.copied)+size(p.compared))/(2*size(endOfRows)+1), 1)
+	passes, at := 0.0, p.copied
+	if bytes.Equal(at, endOfRows) {
+		passes, at = 1, p.compared
+	}
+	done, _ := p.s.engine.Size(firstRow, at) // an unknown size shows no progress
+	left, _ := p.s.engine.Size(at, endOfRows)
+	return (passes + float64(done)/float64(done+left+1)) / 2
 }
 
 // Step copies or compares a slice of about so many rows. It must be called between two commits.

@@ -96,7 +96,7 @@ func (g growing) measure(ctx context.Context, name string, keys int) (Samples, e
 	if err := errors.Join(fillPort(ctx, port, keys), settle(ctx, node)); err != nil {
 		return nil, err
 	}
-	before, err := writeDuring(ctx, c, func() error { return wait.For(ctx, max(g.o.Each, time.Second)) })
+	before, err := writeDuring(ctx, c, func() error { return wait.For(ctx, 5*g.o.Each) })
 	if err != nil {
 		return nil, err
 	}
