@@ -13,7 +13,7 @@ import (
 	"github.com/zankv/zankv/cluster/resp"
 )
 
-// client is a connection. Its lock guards the subscriptions and the protocol, and orders the writes.
+// client is a connection.
 type client struct {
 	server *Server
 	nc     net.Conn
@@ -26,7 +26,9 @@ type client struct {
 	user, clientName string
 	tracking         []string // the flags of CLIENT TRACKING; nil while it is off
 
-	mu                 sync.Mutex
+	// sending guards the following fields, and orders the writes. It is held while an answer waits for a master,
+	// where a mutex would stop the clock of a test.
+	sending            chan struct{}
 	resp3              bool
 	channels, patterns []string
 }
@@ -73,10 +75,10 @@ func (c *client) read(in []byte) ([]byte, error) {
 	return in[:len(in)+n], err
 }
 
-// send writes what fill appends. fill runs under the lock.
+// send writes what fill appends. No other fill runs meanwhile.
 func (c *client) send(fill func(*command.Reply)) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.sending <- struct{}{}
+	defer func() { <-c.sending }()
 	r := command.Reply{RESP3: c.resp3}
 	if fill(&r); len(r.Buf) == 0 {
 		return nil

@@ -94,7 +94,10 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) {
 
 func (s *Server) serve(ctx context.Context, nc net.Conn) {
 	ctx, end := context.WithCancel(ctx)
-	c := &client{server: s, nc: nc, end: end, began: time.Now(), events: make(chan event, maxUnsent)}
+	c := &client{
+		server: s, nc: nc, end: end, began: time.Now(),
+		events: make(chan event, maxUnsent), sending: make(chan struct{}, 1),
+	}
 	s.mu.Lock()
 	s.mu.lastID++
 	c.id = s.mu.lastID

@@ -17,6 +17,10 @@ import (
 
 // serve returns a server and a connection to it.
 func serve(t *testing.T, master string) (*sentinel.Server, net.Conn) {
+	return serveView(t, sentinel.View{Master: master, Others: []string{"10.0.0.2:26379"}})
+}
+
+func serveView(t *testing.T, view sentinel.View) (*sentinel.Server, net.Conn) {
 	host := memnet.New().Host()
 	ln, err := host.Listen("127.0.0.1:0")
 	if err != nil {
@@ -24,10 +28,8 @@ func serve(t *testing.T, master string) (*sentinel.Server, net.Conn) {
 	}
 	s := sentinel.New(sentinel.Options{
 		Namespace: "shop",
-		View: func(context.Context) sentinel.View {
-			return sentinel.View{Master: master, Others: []string{"10.0.0.2:26379"}}
-		},
-		Admits: func(_ net.Conn, user string, password []byte) bool { return string(password) == user+"-secret" },
+		View:      func(context.Context) sentinel.View { return view },
+		Admits:    func(_ net.Conn, user string, password []byte) bool { return string(password) == user+"-secret" },
 	})
 	go s.Serve(t.Context(), ln)
 	nc, err := host.Dial(t.Context(), ln.Addr().String())
@@ -87,6 +89,20 @@ func TestSubscriberHearsSwitchAfterHours(t *testing.T) {
 		const want = "*3 $7 message $14 +switch-master $26 shop 10.0.0.1 1 10.0.0.2 2 "
 		if got, _ := exchange(nc, ""); got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
+// An event arrives while the question for the master waits for the end of a switch.
+func TestEventFollowsAWaitingReply(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		s, nc := serveView(t, sentinel.View{InContact: true})
+		exchange(nc, "HELLO 3\r\nSUBSCRIBE +switch-master\r\n")
+		time.AfterFunc(time.Millisecond, func() { s.Observe("a:1") })
+		early, _ := exchange(nc, "SENTINEL get-master-addr-by-name shop\r\n")
+		late, _ := exchange(nc, "")
+		if got := early + late; !strings.HasPrefix(got, "-IDONTKNOW") || !strings.Contains(got, "+switch-master") {
+			t.Errorf("got %q", got)
 		}
 	})
 }
