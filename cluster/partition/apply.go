@@ -209,7 +209,7 @@ func (a *applier) markBase() error {
 func (a *applier) use(e engine.Engine) error {
 	id := store.Identity{Cluster: a.opts.Cluster, Namespace: a.opts.Namespace, Partition: a.opts.Partition}
 	if f := a.opts.Founding; f != nil {
-		if err := store.Found(e, id, &f.Founding); err != nil {
+		if err := store.Found(e, id, a.opts.Cut, &f.Founding); err != nil {
 			return err
 		}
 	}

@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine"
@@ -26,7 +27,7 @@ var ErrOtherSeal = errors.New("store: the copy is of another attempt to grow")
 //
 // The child keeps the parent's clocks and the time when its history began. Other clusters would otherwise take it
 // for a partition that was rebuilt, and has lost its earlier writes.
-func Found(e engine.Engine, id Identity, f *Founding) error {
+func Found(e engine.Engine, id Identity, cut Partitioning, f *Founding) error {
 	state, err := readState(e)
 	switch {
 	case err != nil || !state.Applied.IsZero() || state.Seal == 0 && len(state.ConfState) == 0:
@@ -53,7 +54,8 @@ func Found(e engine.Engine, id Identity, f *Founding) error {
 			return true
 		})
 	}
-	if err = errors.Join(drop(event.OwnConsumer), drop(event.OwnGroup)); id.Partition != 0 {
+	err = errors.Join(drop(event.OwnConsumer), drop(event.OwnGroup), dropSiblingsSenders(&b, e, cut, id.Partition))
+	if id.Partition != 0 {
 		b.Delete(appendOwnKey(nil, event.OwnSwitch, []byte(recordID)))
 		err = errors.Join(err, drop(event.OwnLibraryChange))
 	}
@@ -64,4 +66,29 @@ func Found(e engine.Engine, id Identity, f *Founding) error {
 		return fmt.Errorf("store: found %s: %w", id, err)
 	}
 	return e.Flush()
+}
+
+// dropSiblingsSenders removes the parent's senders that have no keys of a child, and the skips that wait for them.
+// Nothing would advance those senders, so they would count as behind for ever.
+func dropSiblingsSenders(b *engine.Batch, r engine.Reader, cut Partitioning, child uint32) error {
+	kept, dropped := map[SenderID]Relay{}, map[Skip]bool{}
+	err := visitSenders(r, func(id SenderID, at Sender) bool {
+		if at.Partitioning().Shares(id.Partition, cut, child) {
+			kept[id] = at.Relay
+			return true
+		}
+		dropped[Skip{Cluster: id.Cluster, Partition: id.Partition}] = true
+		for _, kind := range []event.OwnKind{event.OwnSender, event.OwnSenderHistory, event.OwnRelay} {
+			b.Delete(appendOwnKey(nil, kind, SenderKey(id)))
+		}
+		return true
+	})
+	needless := func(s Skip) bool { return dropped[Skip{Cluster: s.Cluster, Partition: s.Partition}] }
+	for id, relay := range kept {
+		if slices.ContainsFunc(relay.Skips, needless) {
+			relay.Skips = slices.DeleteFunc(relay.Skips, needless)
+			b.Put(appendOwnKey(nil, event.OwnRelay, SenderKey(id)), appendRelay(&relay))
+		}
+	}
+	return err
 }
