@@ -18,6 +18,21 @@ func (l Life) inherits(at *store.Sender) bool {
 	return at.History == formerHistory && l.follows(at) && l.Born <= cmp.Or(at.Gap.Before, at.Time)
 }
 
+// senderOfKey returns the sender of a relayed change's origin, or nil. Around a growth of that cluster, the relay may
+// know it with other partitions than this one does, and only the key finds the sender.
+func (r *Receiver) senderOfKey(origin source, key []byte) *knownSender {
+	named := r.sources[origin]
+	if named != nil && named.has(key) || r.senderCounts[origin.cluster] == 0 {
+		return named
+	}
+	for of, s := range r.sources {
+		if of.cluster == origin.cluster && s.has(key) {
+			return s
+		}
+	}
+	return named
+}
+
 // followGrowth replaces the senders of a namespace that has multiplied its partitions. Each new partition that can
 // have keys of this one inherits its parent's row, and with it the time up to which their changes are here. A row of
 // the former count would hold the watermark for ever, and fits refuses that count afterwards.

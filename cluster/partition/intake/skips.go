@@ -38,12 +38,12 @@ func (c *rangeCall) otherWay(at *store.Sender, s *Slice, m *event.Mutation) bool
 		return true
 	}
 	origin := source{r.clusters.names.ID(m.Origin.Cluster), m.Origin.Partition}
-	direct := r.sources[origin]
+	direct := r.senderOfKey(origin, m.Key)
 	if direct == nil || direct.at.Reached.Position.IsZero() || origin.cluster == c.rng.Sender.Cluster ||
 		r.recovered(c.rng.Sender, at, m) {
 		return false
 	}
-	skip := store.Skip{Cluster: origin.cluster, Partition: origin.partition, Time: m.Version.Time}
+	skip := store.Skip{Cluster: origin.cluster, Partition: direct.id.Partition, Time: m.Version.Time}
 	if skip.Synced = fromFullSync(m); skip.Synced {
 		if direct.at.Reached.Compare(store.MutationPosition{Position: m.Origin.Position, Done: store.AllDone}) >= 0 {
 			return true
