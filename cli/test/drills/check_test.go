@@ -95,7 +95,8 @@ func (d *drill) deadRows(c *cluster, namespace string, partition uint32) (found 
 		}
 		for _, m := range sure(some, err)(d).Mutations {
 			if m.Op == event.OpDel || m.Op == event.OpHDel || m.ExpireAt != 0 && m.ExpireAt < time.Now().UnixMilli() {
-				found = errors.Join(found, fmt.Errorf("%s stores a tombstone or the expired key %q in %s", c, m.Key, namespace))
+				found = errors.Join(found, fmt.Errorf("%s stores a tombstone or the expired key %q in %s: %s, expiry %d",
+					c, m.Key, namespace, m.Op, m.ExpireAt))
 			}
 		}
 	}

@@ -1,6 +1,11 @@
 package drills
 
-import "testing"
+import (
+	"testing"
+	"time"
+
+	"github.com/zankv/zankv/cli/internal/client"
+)
 
 // Each growth brings a full sync, while the lists and streams of both clusters' terms as primary go on changing.
 func TestBothGrowBetweenSwitches(t *testing.T) {
@@ -13,6 +18,56 @@ func TestBothGrowBetweenSwitches(t *testing.T) {
 			d.grow(d.primary)
 		}
 		d.switchWith((*handover).undisturbed)
+		d.verifyTidy()
+	})
+}
+
+// interruptLink stops the primary's syncer to the standby. The third cluster relays the next writes, and the standby
+// skips them.
+func (d *drill) interruptLink() {
+	d.catchUp() // a first full sync would log the keys as only-here
+	d.work(40)
+	d.catchUp()
+	d.syncers[d.primary.ID][0].end()
+	d.work(60)
+	pass(5 * time.Second)
+}
+
+// Each new partition hears from only one of the primary's, and must not wait for the other one.
+func TestTargetGrowsBehindARelay(t *testing.T) {
+	play(t, 1, setup{mesh: true, partitions: [2]int{2, 1}}, func(d *drill) {
+		d.interruptLink()
+		d.standby.Grow(d.T, 2)
+		d.link(d.primary)
+		d.catchUp()
+		peer := client.Dial([]string{d.standby.GRPC})
+		defer peer.Close()
+		for n, p := range sure(peer.Places(d.ctx, "default"))(d) {
+			for _, s := range p.Senders {
+				if s.Sender.Partitions == 2 && int(s.Sender.Partition) != n {
+					d.Errorf("partition %d has the sender %v", n, s.Sender)
+				}
+			}
+		}
+		d.verifyTidy()
+	})
+}
+
+// The relay names partitions that the standby doesn't know yet. Their writes follow some that it has skipped.
+func TestSourceGrowsBehindARelay(t *testing.T) {
+	play(t, 1, setup{mesh: true, partitions: [2]int{1, 2}}, func(d *drill) {
+		d.interruptLink()
+		d.primary.Grow(d.T, 4)
+		pass(5 * time.Second)
+		d.work(120)
+		pass(5 * time.Second)
+		d.link(d.primary)
+		d.catchUp()
+		for _, c := range d.status().Clusters {
+			if c.Conflicts > 0 || c.Diverged > 0 {
+				d.Errorf("with one writer: %+v", c)
+			}
+		}
 		d.verifyTidy()
 	})
 }
