@@ -2,6 +2,7 @@ package drills
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -9,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/database"
 )
 
 // failOver lets the primary die with writes that it hasn't sent, and opens the standby.
@@ -113,7 +116,7 @@ func (d *drill) replay(command string) {
 		switch named, since := strings.Contains(said, left), d.contested(n) && d.keys[n].written > d.strayed[n]; {
 		case since && old.String() == d.keys[n].String():
 		case since && old.expireAt == 0 && d.keys[n].expireAt == 0 && onlyLists(said, n, "persist"):
-		case since && !d.keys[n].exists() && onlyLists(said, n, "lpop"):
+		case since && strings.Contains(said, fmt.Sprintf("not checked: %q in %s:", n.key, database.Name("default", n.db))):
 		case named != since && n.table() != "orders":
 			d.Fatalf("%s: written since: %v, left alone: %v", n, since, named)
 		case !named && !since:
@@ -123,7 +126,7 @@ func (d *drill) replay(command string) {
 	d.must(d.differences(d.primary))
 }
 
-// onlyLists reports whether loss lists only one op for a key. PERSIST and LPOP say nothing of the content that they leave.
+// onlyLists reports whether loss lists only one op for a key. PERSIST says nothing of the content that it leaves.
 func onlyLists(said string, n name, op string) bool {
 	for line := range strings.Lines(said) {
 		f := strings.Fields(line)

@@ -214,6 +214,7 @@ func TestReplayTwice(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	if r := command(t, words); r.code != 0 ||
+		!strings.Contains(r.stderr, `not checked: "popped"`) || strings.Contains(r.stderr, `"list"`) ||
 		!strings.HasSuffix(r.stdout, "of 0 keys, and skipped those of 0; dc-b already has those of 12\n") {
 		t.Errorf("%+v", r)
 	}

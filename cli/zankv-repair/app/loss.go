@@ -213,6 +213,10 @@ func replay(c *cli.Context, survivor string, all []*loss.Replay) (err error) {
 			left++
 			return showLeft(c, r.Database, key, why)
 		}
+		r.Unproven = func(key []byte) {
+			fmt.Fprintf(c.App.ErrWriter, "not checked: %q in %s: the list was replaced since. Unless an earlier replay "+
+				"did that, it may still have popped items\n", key, r.Database.Name)
+		}
 		if err := r.Run(c.Context); err != nil {
 			return err
 		}

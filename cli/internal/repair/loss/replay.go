@@ -25,6 +25,8 @@ type Replay struct {
 	Bytes int64
 	// Left is called for each key whose writes aren't sent, with the reason.
 	Left func(key []byte, why string) error
+	// Unproven is called for each list that counts as present although none of its items shows that.
+	Unproven func(key []byte)
 
 	// Sent counts the keys whose writes Run has sent, and Present those that the survivor had already.
 	Sent, Present uint64
@@ -153,8 +155,13 @@ func (r *Replay) decide(key []byte, writes []*Write, is *contents.State, now app
 		return nil, "a range of keys was removed at once"
 	case now.TooLarge:
 		return nil, apply.Oversized
-	case is.Newest().Later(writes[len(writes)-1].Version) && replayed(key, is, &now, writes):
-		return nil, ""
+	case is.Newest().Later(writes[len(writes)-1].Version):
+		if fits, proven := replayed(key, is, &now, writes); fits {
+			if !proven {
+				r.Unproven(key)
+			}
+			return nil, ""
+		}
 	}
 	if why := obstacle(r.Database.survivor.Cluster(), is.Newest(), writes); why != "" {
 		return nil, why

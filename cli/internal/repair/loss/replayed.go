@@ -10,10 +10,10 @@ import (
 )
 
 // replayed reports whether a key is as Replay leaves it: its last write was of the whole key, and it has the effects
-// of all missing writes.
-func replayed(key []byte, is *contents.State, now *apply.Content, writes []*Write) bool {
+// of all missing writes. proven is false if any other content would fit too, as after a pop.
+func replayed(key []byte, is *contents.State, now *apply.Content, writes []*Write) (fits, proven bool) {
 	if is.Floor != is.Version && !is.Type.OneValue() {
-		return false
+		return false, false
 	}
 	var v rdb.Value
 	var has apply.Content
@@ -21,7 +21,7 @@ func replayed(key []byte, is *contents.State, now *apply.Content, writes []*Writ
 	if now.Dump != nil {
 		var err error
 		if v, err = rdb.Decode(now.Dump, apply.MaxPayload); err != nil || v.Type == event.TypeStream {
-			return false
+			return false, false
 		}
 		var fold event.Fold
 		fold.Apply(row(key, &v, now.ExpireAt, last.Type))
@@ -29,16 +29,16 @@ func replayed(key []byte, is *contents.State, now *apply.Content, writes []*Writ
 		has = apply.Content{Dump: dump(&fold, key, &meta), ExpireAt: now.ExpireAt}
 	}
 	if _, partial := decisive(writes); partial && last.Type == event.TypeList {
-		return (now.Dump == nil || v.Type == event.TypeList && now.ExpireAt == last.ExpireAt) &&
-			hasEnds(v.Items, writes)
+		fits, proven = hasEnds(v.Items, writes)
+		return fits && (now.Dump == nil || v.Type == event.TypeList && now.ExpireAt == last.ExpireAt), proven
 	}
 	again, err := after(key, now, writes) // only a list's writes have another effect the second time
-	return err == nil && again.Equal(&has)
+	return err == nil && again.Equal(&has), true
 }
 
 // hasEnds reports whether a list ends on both sides with the items that some writes have left there. Its content
-// before them is unknown.
-func hasEnds(items []rdb.Item, writes []*Write) bool {
+// before them is unknown. compared says that there was such an item to look for.
+func hasEnds(items []rdb.Item, writes []*Write) (fits, compared bool) {
 	var head, tail [][]byte // the outermost item comes last
 	grown := 0
 	for _, w := range writes {
@@ -64,8 +64,8 @@ func hasEnds(items []rdb.Item, writes []*Write) bool {
 	for i := range items {
 		if i < len(head) && !slices.Equal(items[i].Name, head[len(head)-1-i]) ||
 			i < len(tail) && !slices.Equal(items[len(items)-1-i].Name, tail[len(tail)-1-i]) {
-			return false
+			return false, true
 		}
 	}
-	return len(items) >= grown
+	return len(items) >= grown, len(items) > 0 && len(head)+len(tail) > 0
 }
