@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/zankv/zankv/cdc/base/wait"
 )
 
@@ -135,10 +137,15 @@ func (p *Process) Wait(ctx context.Context) error {
 	}
 }
 
-// Signal sends a signal. It does nothing if the process has already ended.
+// Signal sends a signal. It does nothing if the process has already ended. After SIGSTOP it waits until all threads
+// have stopped: on a busy machine they run on for milliseconds.
 func (p *Process) Signal(sig syscall.Signal) {
 	if err := p.cmd.Process.Signal(sig); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		panic(fmt.Sprintf("processes: %s: signal %v: %v", p.Name, sig, err)) // our own child
+	}
+	for waits := sig == syscall.SIGSTOP; waits; {
+		err := unix.Waitid(unix.P_PID, p.PID(), new(unix.Siginfo), unix.WSTOPPED|unix.WEXITED|unix.WNOWAIT, nil)
+		waits = errors.Is(err, unix.EINTR) // any other error means that it has ended
 	}
 }
 
