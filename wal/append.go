@@ -31,17 +31,18 @@ type Update struct {
 
 // writer writes frames. mu guards all its fields.
 type writer struct {
-	mu     ioLock
-	l      *Log
-	life   uint64
-	first  bool   // the next frame is the first of this life
-	seq    uint64 // number of the last frame
-	active *segment
-	direct *directFile // active's file; may be nil
-	off    int64
-	dirty  bool // frames were written since the last sync
-	closed bool
-	limit  int // bytes of records after which a frame is written out
+	mu      ioLock
+	l       *Log
+	life    uint64
+	first   bool   // the next frame is the first of this life
+	seq     uint64 // number of the last frame
+	active  *segment
+	summary *summary    // of active
+	direct  *directFile // active's file; may be nil
+	off     int64
+	dirty   bool // frames were written since the last sync
+	closed  bool
+	limit   int // bytes of records after which a frame is written out
 
 	at      int64
 	buf     []byte
@@ -64,6 +65,8 @@ type op struct {
 const (
 	softFrame = 4 << 20 // limit for a frame's records, unless a single one is larger
 	keepBuf   = 8 << 20 // a buffer larger than this isn't kept
+
+	maxShortRecord = recordHeaderSize + 8 // the largest record that isn't an entry
 )
 
 func (w *writer) start(l *Log, life uint64) {
@@ -125,7 +128,7 @@ func (w *writer) check(updates []Update) error {
 	for i := range updates {
 		g := w.l.Group(updates[i].Group)
 		g.mu.RLock()
-		g.nextBase, g.nextLast = g.mu.base, g.mu.last
+		g.nextBase, g.nextLast = max(g.mu.base, g.mu.floor.Index), g.mu.last
 		removed := g.mu.removed
 		g.mu.RUnlock()
 		if removed {
@@ -175,12 +178,21 @@ func (w *writer) truncations() error {
 		g.mu.Lock()
 		base, due := Base{g.mu.base, g.mu.baseTerm}, g.mu.truncating && !g.mu.removed
 		g.mu.truncating = false
+		bases := []Base{base}
+		if g.sideSpansLocked() > 0 {
+			bases = []Base{g.mu.floor, base}
+		}
 		g.mu.Unlock()
 		if !due {
 			continue
 		}
-		if err := w.add(op{g: g, kind: kindTruncate, base: base}); err != nil {
+		if err := w.flushIfFull(len(bases) * maxShortRecord); err != nil { // they share a frame
 			return err
+		}
+		for _, base := range bases {
+			if err := w.add(op{g: g, kind: kindTruncate, base: base}); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -213,7 +225,7 @@ func (w *writer) update(u *Update) error {
 
 // add lays out the record of an op other than kindEntry.
 func (w *writer) add(o op) error {
-	if err := w.flushIfFull(recordHeaderSize + 8); err != nil {
+	if err := w.flushIfFull(maxShortRecord); err != nil {
 		return err
 	}
 	o.off = len(w.buf)
@@ -283,6 +295,9 @@ func (w *writer) write(beforeSync bool) error {
 	if err != nil {
 		return w.l.poison(fmt.Errorf("write %d bytes at %d of %s: %w", size, w.off, w.active.name, err))
 	}
+	if err := w.summary.addFrame(w.active.name, h, w.buf); err != nil {
+		return w.l.poison(err)
+	}
 	for i := w.located; i < len(w.ops); i++ {
 		o := &w.ops[i]
 		o.location = location{seg: w.active, frame: uint32(w.off), off: uint32(w.off + int64(o.off)), at: w.at}
@@ -312,10 +327,26 @@ func (w *writer) writeOut(beforeSync bool) (durable bool, err error) {
 	return false, err
 }
 
-// use makes s the active segment. Its content before off is durable.
-func (w *writer) use(s *segment, off int64) {
+// use makes s the active segment. The frames in its summary are durable.
+func (w *writer) use(s *segment, sum *summary) {
 	w.direct.close()
-	w.active, w.off, w.direct = s, off, openDirect(s.f, s.name)
+	w.active, w.summary, w.off, w.direct = s, sum, sum.end(), openDirect(s.f, s.name)
+}
+
+// finishSummary completes the summary of the active segment, and has it stored.
+func (w *writer) finishSummary() {
+	reset := map[*Group]bool{} // in the file, but not yet in memory
+	for _, o := range w.ops[:w.located] {
+		reset[o.g] = reset[o.g] || o.kind == kindReset
+	}
+	for _, g := range w.l.Groups() {
+		g.mu.RLock()
+		if g.mu.settled > g.mu.base && !reset[g] {
+			w.summary.addSettled(g.id, g.mu.settled)
+		}
+		g.mu.RUnlock()
+	}
+	w.l.keeper.storeSummary(w.active, w.summary)
 }
 
 // rotate switches to the next segment. It syncs the old one first, because recovery assumes that
@@ -324,12 +355,13 @@ func (w *writer) rotate(need int64) error {
 	if err := w.sync(); err != nil {
 		return err
 	}
+	w.finishSummary()
 	next, err := w.l.keeper.awaitNext()
 	if err != nil {
 		return w.l.poison(fmt.Errorf("begin a new segment after %s: %w", w.active.name, err))
 	}
 	w.l.segs.push(next)
-	w.use(next, segmentHeaderSize)
+	w.use(next, w.l.newSummary())
 	if w.off+need > next.size {
 		if err := next.f.Allocate(w.off + need); err != nil {
 			return w.l.poison(fmt.Errorf("allocate %d bytes for %s: %w", w.off+need, next.name, err))
@@ -403,6 +435,7 @@ func (g *Group) addAllLocked(p location, entries []raftpb.Entry) {
 		size := entrySize(e)
 		g.addLocked(p, e.Index, e.Term, size)
 		g.mu.cache.add(*e)
+		g.mu.appended += uint64(size)
 		p.off += uint32(size)
 	}
 }

@@ -2,10 +2,10 @@ package wal
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"go.etcd.io/etcd/raft/v3"
 	"go.etcd.io/etcd/raft/v3/raftpb"
@@ -24,7 +24,8 @@ type Group struct {
 		base     uint64 // entries up to this index are dropped
 		baseTerm uint64
 		last     uint64
-		fresh    bool // the next entry begins a span
+		appended uint64 // bytes of entries since Open
+		fresh    bool   // the next entry begins a span
 		spans    []span
 		terms    []termStart // by index; terms[0].index may be before the first entry
 		cache    cache
@@ -33,6 +34,10 @@ type Group struct {
 		hsSeg, baseSeg, pin *segment
 		// truncating says that base was raised and the log has no record of it yet.
 		truncating bool
+		// The entries up to settled aren't needed for recovery, and those up to floor may be in side
+		// files. Some entry up to damaged can't be read.
+		settled, damaged uint64
+		floor            Base
 	}
 
 	// cuts counts how often entries were replaced. When it changes, a scanner has to locate its
@@ -42,8 +47,9 @@ type Group struct {
 	// Used by the writer only: the group's base and last index after the updates checked so far.
 	nextBase, nextLast uint64
 	// Used by recovery only: the error to report unless a later record closes the gap before the
-	// entries (see replay).
-	gapErr error
+	// entries (see replayRun), and the position in the last truncate record.
+	gapErr       error
+	recordedBase Base
 }
 
 // termStart says that the entries from index on have this term.
@@ -113,23 +119,41 @@ func (g *Group) Truncate(index uint64) error {
 		return fmt.Errorf("truncate group %d to %d, last is %d: %w", g.id, index, g.mu.last, err)
 	}
 	g.forgetLocked(index, term)
+	g.recordBaseLocked()
+	return nil
+}
+
+// recordBaseLocked makes the next append write the group's base.
+func (g *Group) recordBaseLocked() {
 	if !g.mu.truncating {
 		g.mu.truncating = true
 		g.log.queueTruncation(g)
 	}
-	return nil
+}
+
+// spanAfterLocked returns the number of spans that end at or before index.
+func (g *Group) spanAfterLocked(index uint64) int {
+	return sort.Search(len(g.mu.spans), func(i int) bool { return g.mu.spans[i].last > index })
+}
+
+// replaceSpansLocked replaces the spans in [from, to) by others, whose marks are counted already.
+func (g *Group) replaceSpansLocked(from, to int, with ...span) {
+	g.log.index.release(g.mu.spans[from:to])
+	g.log.index.spans.Add(int64(len(with)))
+	spans := slices.Replace(g.mu.spans, from, to, with...)
+	for i := max(from, 1); i < len(spans) && len(with) > 0; i++ {
+		spans[i].before = spans[i-1].before + uint64(spans[i-1].bytes)
+	}
+	if g.mu.spans = spans; len(spans) < cap(spans)/4 {
+		g.mu.spans = append([]span(nil), spans...)
+	}
 }
 
 // forgetLocked drops the entries up to index and makes it the base.
 func (g *Group) forgetLocked(index, term uint64) {
 	b := &g.log.index
-	n := 0
-	for n < len(g.mu.spans) && g.mu.spans[n].last <= index {
-		b.count.Add(int64(-len(g.mu.spans[n].marks)))
-		n++
-	}
-	if n > 0 {
-		g.mu.spans = append([]span(nil), g.mu.spans[n:]...)
+	if n := g.spanAfterLocked(index); n > 0 {
+		g.replaceSpansLocked(0, n)
 	}
 	if len(g.mu.spans) > 0 && g.mu.spans[0].first <= index {
 		g.mu.spans[0].trim(index+1, b)
@@ -148,8 +172,7 @@ func (g *Group) cutLocked(index uint64) {
 	g.cuts.Add(1)
 	b := &g.log.index
 	for n := len(g.mu.spans); n > 0 && g.mu.spans[n-1].first >= index; n-- {
-		b.count.Add(int64(-len(g.mu.spans[n-1].marks)))
-		g.mu.spans = g.mu.spans[:n-1]
+		g.replaceSpansLocked(n-1, n)
 	}
 	if n := len(g.mu.spans); n > 0 && g.mu.spans[n-1].last >= index {
 		g.mu.spans[n-1].cut(index, b)
@@ -158,33 +181,39 @@ func (g *Group) cutLocked(index uint64) {
 	g.mu.terms = g.mu.terms[:t]
 	g.mu.cache.cut(index)
 	g.mu.last, g.mu.fresh = index-1, true
+	g.mu.settled, g.mu.damaged = min(g.mu.settled, g.mu.last), min(g.mu.damaged, g.mu.last)
 }
 
 // addLocked adds one entry, of size bytes in the file, to the index. Its index follows last or
 // overwrites.
 func (g *Group) addLocked(p location, index, term uint64, size int) {
+	g.spanForLocked(p.seg, index, term).add(p, size, &g.log.index)
+	g.mu.last = index
+}
+
+// spanForLocked prepares the group for entries of a term from index on, and returns the span for them.
+func (g *Group) spanForLocked(seg *segment, index, term uint64) *span {
 	if index <= g.mu.last {
 		g.cutLocked(index)
 	}
-	n := len(g.mu.spans)
-	if n == 0 || g.mu.fresh || g.mu.spans[n-1].seg != p.seg {
-		g.mu.spans = append(g.mu.spans, span{seg: p.seg, origin: index, first: index, last: index - 1})
+	if n := len(g.mu.spans); n == 0 || g.mu.fresh || g.mu.spans[n-1].seg != seg {
+		g.replaceSpansLocked(n, n, emptySpan(seg, index))
 		g.mu.fresh = false
-		n++
+		if b := &g.log.index; n >= recentSpans {
+			g.mu.spans[n-recentSpans].thin(b.dist.Load(), b)
+		}
 	}
-	g.mu.spans[n-1].add(p, size, &g.log.index)
 	if t := len(g.mu.terms); t == 0 || g.mu.terms[t-1].term != term {
 		g.mu.terms = append(g.mu.terms, termStart{index, term})
 	}
-	g.mu.last = index
+	return &g.mu.spans[len(g.mu.spans)-1]
 }
 
 // resetLocked drops all entries; the next one is index+1.
 func (g *Group) resetLocked(index, term uint64, seg *segment) {
 	g.cuts.Add(1)
-	for i := range g.mu.spans {
-		g.log.index.count.Add(int64(-len(g.mu.spans[i].marks)))
-	}
+	g.log.index.release(g.mu.spans)
+	g.mu.settled, g.mu.damaged, g.mu.floor = 0, 0, Base{}
 	g.mu.spans, g.mu.terms, g.mu.truncating = nil, nil, false
 	g.mu.cache.drop(len(g.mu.cache.entries) - g.mu.cache.head)
 	g.mu.base, g.mu.baseTerm, g.mu.last = index, term, index
@@ -198,8 +227,8 @@ func (g *Group) repinLocked() {
 		return
 	}
 	pin := older(g.mu.hsSeg, g.mu.baseSeg)
-	if len(g.mu.spans) > 0 {
-		pin = older(pin, g.mu.spans[0].seg)
+	if n := g.sideSpansLocked(); n < len(g.mu.spans) {
+		pin = older(pin, g.mu.spans[n].seg)
 	}
 	if pin != g.mu.pin {
 		g.log.segs.move(g.mu.pin, pin)
@@ -212,88 +241,4 @@ func older(a, b *segment) *segment {
 		return b
 	}
 	return a
-}
-
-// GroupStats describes a group at one moment.
-type GroupStats struct {
-	Group       uint64
-	First, Last uint64 // as FirstIndex and LastIndex
-	// Bytes is the size of the retained entries on disk, exact to the distance between marks (64
-	// KiB or more).
-	Bytes uint64
-	// Oldest is when the oldest entry left was written, zero if there is none. It is exact to the
-	// second and to the distance between marks.
-	Oldest time.Time
-	// CapIndex is the group's last index in the segments that have to go to bring the log below its
-	// disk cap. It is 0 if the log is below the cap or the group has no entries in those segments.
-	CapIndex uint64
-}
-
-// Stats returns the group's statistics.
-func (g *Group) Stats() GroupStats {
-	last := g.log.capSegment()
-	g.mu.RLock()
-	defer g.mu.RUnlock()
-	s := GroupStats{Group: g.id, First: g.mu.base + 1, Last: g.mu.last, Bytes: g.bytesLocked()}
-	for i := range g.mu.spans {
-		if g.mu.spans[i].seg.id <= last {
-			s.CapIndex = g.mu.spans[i].last
-		}
-	}
-	if len(g.mu.spans) > 0 {
-		s.Oldest = time.Unix(int64(g.mu.spans[0].best(g.mu.spans[0].first).at), 0)
-	}
-	return s
-}
-
-// Bytes returns the size on disk of the entries left.
-func (g *Group) Bytes() uint64 {
-	g.mu.RLock()
-	defer g.mu.RUnlock()
-	return g.bytesLocked()
-}
-
-func (g *Group) bytesLocked() (n uint64) {
-	for i := range g.mu.spans {
-		n += g.mu.spans[i].retained()
-	}
-	return n
-}
-
-// Point is a sample of a group's log: the entry at Index was written at Time, and the retained
-// entries before it take Before bytes.
-type Point struct {
-	Index  uint64
-	Before uint64
-	Time   time.Time
-}
-
-// Outline samples the group's log for RetainPolicy. It returns about max points, at least one per
-// span, oldest first.
-func (g *Group) Outline(max int) []Point {
-	g.mu.RLock()
-	defer g.mu.RUnlock()
-	marks := 0
-	for i := range g.mu.spans {
-		marks += len(g.mu.spans[i].marks)
-	}
-	step := marks/max + 1
-	var out []Point
-	var before uint64
-	for i := range g.mu.spans {
-		s := &g.mu.spans[i]
-		skip := s.bytesBefore(s.first)
-		for k := 0; k < len(s.marks); k += step {
-			m := s.marks[k]
-			p := Point{Index: s.origin + uint64(m.index), Before: before, Time: time.Unix(int64(m.at), 0)}
-			if p.Index < s.first {
-				p.Index = s.first
-			} else {
-				p.Before += uint64(m.bytes) - skip
-			}
-			out = append(out, p)
-		}
-		before += s.retained()
-	}
-	return out
 }

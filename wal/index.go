@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"slices"
 	"sort"
 	"sync/atomic"
 )
@@ -23,9 +24,14 @@ type span struct {
 	seg         *segment
 	origin      uint64 // the index to which marks are relative
 	first, last uint64 // retained entries
+	before      uint64 // sum of the earlier spans' bytes, counted from any point
 	bytes       uint32 // size of the entries from origin to last
 	newest      uint32 // when the last entry was written, in seconds since 1970
 	marks       []mark // marks[0] is at or before first
+}
+
+func emptySpan(seg *segment, first uint64) span {
+	return span{seg: seg, origin: first, first: first, last: first - 1}
 }
 
 // location is the location of a record and the time when it was written.
@@ -42,20 +48,35 @@ type indexBudget struct {
 	max   int64
 	min   int64 // smallest distance between marks, in bytes
 	count atomic.Int64
+	spans atomic.Int64
 	dist  atomic.Int64
 }
 
 const (
 	markBytes       = 20
+	spanBytes       = 72
 	minMarkDistance = 64 << 10
+	// Most readers are near the head. So a group's newest recentSpans have their marks at most
+	// recentMarkDistance apart, however long the log is.
+	recentSpans, recentMarkDistance = 2, 1 << 20
 )
 
-func (b *indexBudget) over() bool { return b.count.Load()*markBytes > b.max }
+func (b *indexBudget) bytes() int64 { return b.count.Load()*markBytes + b.spans.Load()*spanBytes }
+
+func (b *indexBudget) over() bool { return b.bytes() > b.max }
+
+// release takes spans with their marks out of the budget.
+func (b *indexBudget) release(spans []span) {
+	b.spans.Add(int64(-len(spans)))
+	for i := range spans {
+		b.count.Add(int64(-len(spans[i].marks)))
+	}
+}
 
 // maybeRelax halves the distance between new marks when less than a quarter of the budget is in
 // use.
 func (b *indexBudget) maybeRelax() {
-	if d := b.dist.Load(); d > b.min && b.count.Load()*markBytes < b.max/4 {
+	if d := b.dist.Load(); d > b.min && b.bytes() < b.max/4 {
 		b.dist.Store(d / 2)
 	}
 }
@@ -63,7 +84,7 @@ func (b *indexBudget) maybeRelax() {
 // add appends the next entry to the span.
 func (s *span) add(p location, size int, b *indexBudget) {
 	n := len(s.marks)
-	if n == 0 || int64(p.off)-int64(s.marks[n-1].off) >= b.dist.Load() {
+	if n == 0 || int64(p.off)-int64(s.marks[n-1].off) >= min(b.dist.Load(), recentMarkDistance) {
 		s.marks = append(s.marks, mark{
 			index: uint32(s.last + 1 - s.origin), bytes: s.bytes, frame: p.frame, off: p.off, at: uint32(p.at / 1e9),
 		})
@@ -72,6 +93,19 @@ func (s *span) add(p location, size int, b *indexBudget) {
 	s.last++
 	s.bytes += uint32(size)
 	s.newest = max(s.newest, uint32(p.at/1e9))
+}
+
+// extend appends a run of entries that follows the span in its file.
+func (s *span) extend(run *span, b *indexBudget) {
+	had, dist := len(s.marks), b.dist.Load()
+	for _, m := range run.marks {
+		if n := len(s.marks); n == 0 || int64(m.off)-int64(s.marks[n-1].off) >= dist {
+			m.index, m.bytes = m.index+uint32(run.origin-s.origin), m.bytes+s.bytes
+			s.marks = append(s.marks, m)
+		}
+	}
+	b.count.Add(int64(len(s.marks) - had))
+	s.last, s.bytes, s.newest = run.last, s.bytes+run.bytes, max(s.newest, run.newest)
 }
 
 // best returns the last mark at or before index, from which a scan can start.
@@ -85,6 +119,9 @@ func (s *span) best(index uint64) mark {
 func (s *span) bytesBefore(index uint64) uint64 {
 	if index > s.last {
 		return uint64(s.bytes)
+	}
+	if index == s.origin {
+		return 0
 	}
 	rel := uint32(index - s.origin)
 	i := sort.Search(len(s.marks), func(i int) bool { return s.marks[i].index > rel })
@@ -109,7 +146,7 @@ func (s *span) cut(index uint64, b *indexBudget) {
 	s.marks = s.marks[:n:n]
 }
 
-// trim drops the entries before index (first < index ≤ last), and the marks that no lookup needs
+// trim drops the entries before index (first ≤ index ≤ last), and the marks that no lookup needs
 // any more.
 func (s *span) trim(index uint64, b *indexBudget) {
 	s.first = index
@@ -132,5 +169,5 @@ func (s *span) thin(dist int64, b *indexBudget) {
 		}
 	}
 	b.count.Add(int64(len(kept) - len(s.marks)))
-	s.marks = kept
+	s.marks = slices.Clone(kept) // without spare capacity
 }

@@ -70,9 +70,9 @@ func (o *Options) setDefaults() error {
 
 // Log is the log of a node.
 //
-// Locks nest in this order: writer.mu, groups.mu, Group.mu, segs.mu. pending.mu, keeper.mu and
-// bound.mu may be taken under any of them, and no lock is taken under these three. The only lock
-// that may be held while a segment is read or written is writer.mu.
+// Locks nest in this order: compactor.mu, writer.mu, groups.mu, Group.mu, segs.mu. pending.mu, keeper.mu
+// and bound.mu may be taken under any of them, and no lock is taken under these three. Only compactor.mu
+// and writer.mu may be held while a file is read or written.
 type Log struct {
 	opts    Options
 	lock    io.Closer
@@ -87,6 +87,8 @@ type Log struct {
 	started bool
 	failure atomic.Pointer[error]
 	stats   counters
+	damaged atomic.Pointer[damagedFile]
+	sparse  atomic.Uint64 // id of the newest segment that Compact has found sparse
 
 	groups struct {
 		sync.RWMutex
@@ -97,11 +99,13 @@ type Log struct {
 		sync.Mutex
 		groups []*Group
 	}
-	writer writer
+	writer    writer
+	compactor compactor
 }
 
-// Open opens the log in Options.Dir, or creates one. It reads the whole log once. If the process
-// died while it wrote, Open cuts off the torn tail. Damage before the tail is a *CorruptError, and
+// Open opens the log in Options.Dir, or creates one. It reads the last segment and those with entries
+// that aren't settled (Group.Settle); of the others it reads the summaries. If the process
+// died while it wrote, Open cuts off the torn tail. Damage that it meets before is a *CorruptError, and
 // missing frames are ErrLost (see Options.Bound); in both cases nothing on disk was changed. nil
 // promises that the whole content of the log is durable.
 func Open(o Options) (*Log, error) {
@@ -110,6 +114,7 @@ func Open(o Options) (*Log, error) {
 	}
 	l := &Log{opts: o}
 	l.groups.m = make(map[uint64]*Group)
+	l.compactor.l, l.segs.nominal = l, o.SegmentBytes
 	l.diskCap.Store(o.MaxDiskBytes)
 	l.index.max, l.index.min = o.IndexBytes, minMarkDistance
 	l.index.dist.Store(minMarkDistance)
@@ -185,7 +190,7 @@ func (l *Log) closeFiles() error {
 			errs = append(errs, s.f.Close())
 		}
 	}
-	for _, s := range l.segs.snapshot() {
+	for _, s := range slices.Concat(l.segs.live, l.segs.side, l.segs.retiredSide) {
 		errs = append(errs, s.f.Close())
 	}
 	errs = append(errs, l.bound.close())

@@ -2,6 +2,7 @@ package wal
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -165,8 +166,10 @@ func (r *modelRun) written(m model, synced bool) {
 func (r *modelRun) step() error {
 	r.doing = nil
 	switch n := r.rng.IntN(100); {
-	case n < 75:
+	case n < 70:
 		return r.append()
+	case n < 78:
+		return r.compact()
 	case n < 88:
 		return r.truncate()
 	case n < 90:
@@ -212,6 +215,7 @@ func (r *modelRun) update(id uint64, g modelGroup) Update {
 		first := g.last() + 1
 		if r.rng.IntN(6) == 0 && len(g.entries) > 0 {
 			first -= uint64(r.rng.IntN(min(len(g.entries), 6)))
+			first = max(first, r.l.Group(id).mu.floor.Index+1)
 		}
 		for i := range uint64(r.rng.IntN(4)) {
 			e := raftpb.Entry{Term: g.hs.Term + 1, Index: first + i, Type: raftpb.EntryType(r.rng.IntN(3))}
@@ -274,6 +278,19 @@ func (r *modelRun) reclaim() error {
 	}
 	r.written(m, true)
 	return nil
+}
+
+// compact lets some entries move, and frees all segments that it can. It changes no content.
+func (r *modelRun) compact() error {
+	for _, g := range r.l.Groups() {
+		index := g.LastIndex() - min(g.LastIndex(), r.rng.Uint64N(3)/2)
+		g.Settle(index)
+		g.AllowMove(index)
+	}
+	if err := r.reclaim(); err != nil {
+		return err
+	}
+	return r.l.Compact(context.Background())
 }
 
 func (r *modelRun) remove() error {

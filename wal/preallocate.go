@@ -71,6 +71,8 @@ type keeper struct {
 		lastID  uint64 // highest segment id in use so far
 		nameNo  uint64 // last number used in a spare's name
 		closing bool
+		// summaries are encoded, and wait to be written.
+		summaries map[*segment][]byte
 	}
 	wake chan struct{} // capacity 1: something to do
 	done chan struct{}
@@ -91,11 +93,13 @@ func (k *keeper) run() {
 	for range k.wake {
 		k.retireAll()
 		k.reclaimFiles()
+		k.writeSummaries()
 		k.fill()
 		k.mu.Lock()
 		closing := k.mu.closing
 		k.mu.Unlock()
 		if closing {
+			k.writeSummaries()
 			return
 		}
 	}
@@ -175,6 +179,7 @@ func (k *keeper) retireAll() {
 			k.poison(fmt.Errorf("sync directory %s: %w", k.dir, err))
 			return
 		}
+		k.removeSummary(s)
 		k.mu.Lock()
 		k.mu.retired = k.mu.retired[1:]
 		k.mu.waiting = append(k.mu.waiting, &spare{name: name, f: s.f, size: s.size, old: s})

@@ -7,14 +7,13 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"go.etcd.io/etcd/raft/v3/raftpb"
 )
 
 // firstSegment is the id of a log's first segment.
 const firstSegment = 1
 
-// Recovery reads every segment once, oldest first, with memory for the largest frame. It stops at
+// Recovery goes through the segments once, oldest first, with memory for the largest frame. It skips
+// the frames that a stored summary covers, which were durable when it was written. It stops at
 // the first place without a valid next frame. That place is either the end of the log or damage.
 // Other frames tell which, because each one records the last frame known durable when it was
 // written (synced). Let s be the missing sequence number.
@@ -45,14 +44,17 @@ const firstSegment = 1
 // stay readable but are never written out. Recovery therefore rewrites each frame after the last
 // known durable one over itself, and then syncs.
 type recovery struct {
-	l      *Log
-	win    window
-	segs   []*segment
-	after  []uint64 // the "after" field of each segment's header
-	seq    uint64   // number of the last frame applied
-	life   uint64
-	group  *Group // the last record's group
-	frames uint64
+	l         *Log
+	win       window
+	segs      []*segment
+	after     []uint64 // the "after" field of each segment's header
+	seq       uint64   // number of the last frame applied
+	life      uint64
+	summary   *summary // of the segment read last
+	stored    bool     // all of summary is on disk
+	side      []string // names of the side files
+	summaries []string // names of the stored summaries
+	frames    uint64
 
 	bound    boundValue // the bound that the previous life left
 	reached  bool       // the frame that bound names was read
@@ -62,7 +64,7 @@ type recovery struct {
 
 func (l *Log) recover() error {
 	start := time.Now()
-	r := &recovery{l: l, win: window{chunk: 1 << 20}}
+	r := &recovery{l: l, win: window{chunk: largeBuffer}}
 	if l.opts.Bound != "" {
 		var err error
 		if r.bound, err = readBound(l.opts.FS, l.opts.Bound); err != nil {
@@ -80,7 +82,10 @@ func (l *Log) recover() error {
 		if l.opts.Existing {
 			return fmt.Errorf("%w: the directory %s has no segments", ErrLost, l.opts.Dir)
 		}
-		return l.create()
+		if err := l.create(); err != nil {
+			return err
+		}
+		return l.recoverSideFiles(r.side) // so that Compact removes them
 	}
 	tail, off, bytes, err := r.readAll()
 	if err != nil {
@@ -89,15 +94,19 @@ func (l *Log) recover() error {
 	if err := r.checkBound(tail, off); err != nil {
 		return err
 	}
-	if err := r.finish(tail, off); err != nil {
+	if err := r.finish(tail); err != nil {
 		return err
 	}
+	if err := l.recoverSideFiles(r.side); err != nil {
+		return err
+	}
+	r.removeStraySummaries()
 	l.opts.Logger.Info("wal: recovered", "dir", l.opts.Dir, "segments", tail+1, "frames", r.frames, "bytes", bytes,
 		"groups", len(l.groups.m), "took", time.Since(start))
 	return nil
 }
 
-// openAll opens all files of the folder and sorts them into segments and spares.
+// openAll opens all files of the folder and sorts them by kind.
 func (r *recovery) openAll() error {
 	names, err := r.l.opts.FS.List(r.l.opts.Dir)
 	if err != nil {
@@ -108,10 +117,15 @@ func (r *recovery) openAll() error {
 	for _, name := range names {
 		path := filepath.Join(r.l.opts.Dir, name)
 		id, ok := parseSegmentName(name)
+		_, isSide := parseSideName(name)
 		switch no, isSpare := strings.CutPrefix(name, sparePrefix); {
 		case ok:
 			err = r.openSegment(path, id)
 			k.mu.lastID = max(k.mu.lastID, id)
+		case isSide:
+			r.side = append(r.side, name)
+		case strings.HasSuffix(name, summarySuffix):
+			r.summaries = append(r.summaries, path)
 		case isSpare:
 			if n, e := strconv.ParseUint(no, 10, 64); e == nil {
 				k.mu.nameNo = max(k.mu.nameNo, n)
@@ -125,20 +139,28 @@ func (r *recovery) openAll() error {
 	return nil
 }
 
+// removeStraySummaries removes the summaries of files that have left the log.
+func (r *recovery) removeStraySummaries() {
+	wanted := map[string]bool{}
+	for _, s := range slices.Concat(r.l.segs.live, r.l.segs.side) {
+		wanted[s.name+summarySuffix] = true
+	}
+	for _, path := range r.summaries {
+		if !wanted[path] {
+			_ = r.l.opts.FS.Remove(path) // nothing reads it
+		}
+	}
+}
+
 func (r *recovery) openSegment(path string, id uint64) error {
-	f, err := r.l.opts.FS.Open(path)
+	s, err := r.l.openFile(path, id)
 	if err != nil {
 		return err
 	}
-	s := &segment{id: id, name: path, f: f, seed: seed(id)}
 	r.l.segs.push(s) // so that it is closed even after an error
-	if s.size, err = f.Size(); err != nil {
-		return err
-	}
-	s.written.Store(s.size)
 	head := make([]byte, min(s.size, segmentHeaderSize))
 	if len(head) > 0 {
-		if _, err := f.ReadAt(head, 0); err != nil {
+		if _, err := s.f.ReadAt(head, 0); err != nil {
 			return fmt.Errorf("read header of %s: %w", path, err)
 		}
 	}
@@ -171,56 +193,84 @@ func (r *recovery) openSpare(path string) error {
 // that end.
 func (r *recovery) readAll() (tail int, off, bytes int64, err error) {
 	for i, s := range r.segs {
-		end, err := r.readSegment(i)
-		if err != nil {
+		sum, stored, err := r.readSegment(i)
+		switch {
+		case err != nil:
 			return 0, 0, 0, err
-		}
-		bytes += end
-		if i == 0 && end == segmentHeaderSize && s.id != firstSegment {
+		case sum.last.seq == 0 && i > 0:
+			return tail, off, bytes, r.checkDamage(tail, off)
+		case sum.last.seq == 0 && s.id != firstSegment:
 			// Older segments leave the log only after a sync of the active one.
-			return 0, 0, 0, corrupt(s.name, end, "the first frame is damaged: this is the oldest segment left, so it had frames")
+			return 0, 0, 0, corrupt(s.name, segmentHeaderSize, "the first frame is damaged: this is the oldest segment left, so it had frames")
 		}
-		if i+1 < len(r.segs) {
-			goesOn, err := r.startsWithNextFrame(i + 1)
-			if err != nil {
-				return 0, 0, 0, err
-			}
-			if goesOn {
-				continue
-			}
+		if i > 0 && !r.stored {
+			r.l.keeper.storeSummary(r.segs[tail], r.summary)
 		}
-		return i, end, bytes, r.checkDamage(i, end)
+		for id, part := range sum.groups {
+			r.l.Group(id).replay(s, part)
+		}
+		r.l.maybeShrink()
+		r.summary, r.stored = sum, stored
+		tail, off, bytes = i, sum.end(), bytes+sum.end()
+		s.written.Store(off)
 	}
-	panic("wal: unreachable: the last segment has no next one")
+	return tail, off, bytes, r.checkDamage(tail, off)
 }
 
-// readSegment applies the frames of one segment and returns the offset after the last one.
-func (r *recovery) readSegment(i int) (int64, error) {
+// readSegment returns the summary of the frames with which segment i continues the log, and whether all
+// of it is stored. Frames may follow a stored summary: after a crash, the log continues in the last
+// segment that has frames, even if that was full.
+func (r *recovery) readSegment(i int) (sum *summary, stored bool, err error) {
 	s := r.segs[i]
-	r.win.buf, r.unsynced = r.win.buf[:0], r.unsynced[:0]
-	off := int64(segmentHeaderSize)
-	for {
+	sum = r.storedSummary(i)
+	r.win.empty()
+	if stored = sum != nil; stored {
+		r.seq, r.life, r.durable, r.unsynced = sum.last.seq, sum.last.life, sum.last.seq, nil
+		r.frames += sum.last.seq - sum.first.seq + 1
+		s.unchecked.Store(true)
+		r.win.chunk = minChunk
+		defer func() { r.win.chunk = largeBuffer }()
+	} else {
+		sum = r.l.newSummary()
+	}
+	for ; ; stored = false {
+		off := sum.end()
 		h, b, err := r.frame(s, off)
 		if err != nil || b == nil || !r.isNextFrame(i, off, h) {
-			return off, err
+			return sum, stored, err
 		}
 		if h.flags&^flagFirst != 0 {
-			return off, fmt.Errorf("%w: file %s offset %d: frame flags %#x, this program knows %#x", ErrVersion, s.name, off, h.flags, flagFirst)
+			return nil, false, fmt.Errorf("%w: file %s offset %d: frame flags %#x, this program knows %#x", ErrVersion, s.name, off, h.flags, flagFirst)
 		}
-		if err := r.applyFrame(s, off, h, b[frameHeaderSize:frameHeaderSize+int(h.length)]); err != nil {
-			return off, err
+		if err := sum.addFrame(s.name, h, b); err != nil {
+			return nil, false, err
 		}
 		r.seq, r.life = h.seq, h.life
 		r.frames++
 		r.reached = r.reached || h.seq == r.bound.seq && h.life == r.bound.life
 		r.noteDurable(off, h)
-		off += int64(len(b))
 	}
+}
+
+// storedSummary returns the summary that can stand for the frames of segment i, or nil. The frame that
+// the bound names has to be read, because a summary doesn't have each frame's life.
+func (r *recovery) storedSummary(i int) *summary {
+	sum := r.l.loadSummary(r.segs[i])
+	if sum == nil || !r.isNextFrame(i, segmentHeaderSize, sum.first) {
+		return nil
+	}
+	if sum.first.seq <= r.bound.seq && r.bound.seq <= sum.last.seq {
+		return nil
+	}
+	return sum
 }
 
 // noteDurable records the offset of a frame and drops the offsets of frames that are known to have
 // been synced.
 func (r *recovery) noteDurable(off int64, h frameHeader) {
+	if off == segmentHeaderSize {
+		r.unsynced = nil
+	}
 	r.unsynced = append(r.unsynced, off)
 	r.durable = max(r.durable, h.synced)
 	if n := int(h.seq - r.durable); n < len(r.unsynced) {
@@ -230,21 +280,7 @@ func (r *recovery) noteDurable(off int64, h frameHeader) {
 
 // frame returns the valid frame at off. b is nil if there is none.
 func (r *recovery) frame(s *segment, off int64) (h frameHeader, b []byte, err error) {
-	if off+frameHeaderSize > s.size {
-		return h, nil, nil
-	}
-	if b, err = r.win.at(s.f, s.name, off, frameHeaderSize, s.size); err != nil {
-		return h, nil, err
-	}
-	h, ok := decodeFrameHeader(b, off)
-	size := frameSize(int(h.length))
-	if !ok || off+size > s.size {
-		return h, nil, nil
-	}
-	if b, err = r.win.at(s.f, s.name, off, int(size), s.size); err != nil || !frameValid(b, s.id) {
-		return h, nil, err
-	}
-	return h, b, nil
+	return r.win.frame(s, off, s.size)
 }
 
 // isNextFrame reports whether a valid frame is the log's next one.
@@ -253,13 +289,6 @@ func (r *recovery) isNextFrame(i int, off int64, h frameHeader) bool {
 		return h.seq > r.after[0] && (h.seq == 1 || r.segs[0].id != firstSegment)
 	}
 	return h.seq == r.seq+1 && (h.life == r.life || h.flags&flagFirst != 0)
-}
-
-// startsWithNextFrame reports whether segment i begins with the log's next frame.
-func (r *recovery) startsWithNextFrame(i int) (bool, error) {
-	r.win.buf = r.win.buf[:0]
-	h, b, err := r.frame(r.segs[i], segmentHeaderSize)
-	return b != nil && r.isNextFrame(i, segmentHeaderSize, h), err
 }
 
 // checkDamage searches the bytes after the log's end for a frame that was written after the missing
@@ -310,75 +339,17 @@ func (r *recovery) nextMagic(s *segment, off int64) (int64, error) {
 	return off, nil
 }
 
-// applyFrame applies the records of a frame to their groups.
-func (r *recovery) applyFrame(s *segment, off int64, h frameHeader, b []byte) error {
-	p := location{seg: s, frame: uint32(off), at: h.at}
-	for n := 0; n < len(b); {
-		at := off + frameHeaderSize + int64(n)
-		rec, err := decodeRecord(b[n:])
-		if err != nil {
-			return corrupt(s.name, at, "%v", err)
-		}
-		p.off = uint32(at)
-		if r.group == nil || r.group.id != rec.group {
-			r.group = r.l.Group(rec.group)
-		}
-		r.group.replay(p, &rec)
-		n += rec.size
-	}
-	return nil
-}
-
-// replay applies one record. Recovery is the only user of the group, so no lock is taken.
-//
-// The oldest segment left may begin in the middle of a group's entries, because the earlier ones
-// left with an older segment. Such a gap is right only if a later record drops the entries after
-// it, and the group's latest base record always stays in the log. Until that record comes, loose
-// holds the error to report.
-func (g *Group) replay(p location, rec *record) {
-	switch rec.kind {
-	case kindEntry:
-		if rec.index <= g.mu.base || rec.index > g.mu.last+1 {
-			g.resetLocked(rec.index-1, 0, p.seg)
-			g.gapErr = corrupt(p.seg.name, int64(p.off), "group %d continues with entry %d, and what is before it "+
-				"is missing", g.id, rec.index)
-		}
-		g.addLocked(p, rec.index, rec.term, rec.size)
-	case kindHardState:
-		g.mu.hs, g.mu.hsSeg = rec.hardState(), p.seg
-	case kindReset:
-		g.resetLocked(rec.index, rec.term, p.seg)
-		g.gapErr = nil
-	case kindTruncate:
-		g.replayTruncate(rec, p.seg)
-	case kindRemove:
-		g.resetLocked(0, 0, nil)
-		g.mu.hs, g.mu.hsSeg, g.gapErr = raftpb.HardState{}, nil, nil
-	}
-}
-
-// replayTruncate raises the base to the record's index. Entries up to that index may be missing
-// because their segment has left the log.
-func (g *Group) replayTruncate(rec *record, seg *segment) {
-	g.mu.baseSeg = seg
-	switch {
-	case rec.index > g.mu.last:
-		g.resetLocked(rec.index, rec.term, seg)
-		g.gapErr = nil
-	case rec.index >= g.mu.base:
-		g.forgetLocked(rec.index, rec.term)
-		g.gapErr = nil
-	}
-}
-
-// finish makes the log end at off of segment tail, makes that durable, and prepares the writer to
+// finish makes the log end in segment tail, makes that durable, and prepares the writer to
 // continue there.
-func (r *recovery) finish(tail int, off int64) error {
+func (r *recovery) finish(tail int) error {
 	l := r.l
 	for _, g := range l.groups.m {
 		if g.gapErr != nil {
 			return g.gapErr
 		}
+	}
+	if err := l.verifyUnsettled(); err != nil {
+		return err
 	}
 	active, rest := r.segs[tail], r.segs[tail+1:]
 	if err := r.writeAgain(active); err != nil {
@@ -396,7 +367,6 @@ func (r *recovery) finish(tail int, off int64) error {
 		return fmt.Errorf("allocate %d bytes for %s: %w", l.opts.SegmentBytes, active.name, err)
 	}
 	active.size = max(active.size, l.opts.SegmentBytes)
-	active.written.Store(off)
 	if err := r.discard(rest); err != nil {
 		return err
 	}
@@ -407,7 +377,7 @@ func (r *recovery) finish(tail int, off int64) error {
 		}
 	}
 	w := &l.writer
-	w.use(active, off)
+	w.use(active, r.summary)
 	w.seq = r.seq
 	l.synced.Store(r.seq)
 	l.opened = r.seq
@@ -461,7 +431,7 @@ func (l *Log) create() error {
 		return err
 	}
 	l.segs.push(s)
-	l.writer.use(s, segmentHeaderSize)
+	l.writer.use(s, l.newSummary())
 	if l.opts.Bound == "" {
 		return nil
 	}

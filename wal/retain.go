@@ -107,6 +107,8 @@ type Tail struct {
 	// DiskLeft is the number of bytes that all groups together can still append before the disk cap
 	// takes the first of these entries. -1 means that there is no cap.
 	DiskLeft int64
+	// Behind is the size of the full segments from the one with the first of these entries on.
+	Behind int64
 }
 
 // Tail describes the entries after index.
@@ -114,36 +116,22 @@ func (g *Group) Tail(index uint64) Tail {
 	t := Tail{DiskLeft: -1}
 	var from *segment
 	g.mu.RLock()
-	for i := range g.mu.spans {
-		s := &g.mu.spans[i]
-		switch {
-		case s.last <= index:
-			continue
-		case s.first > index:
-			t.Bytes += s.retained()
-		default:
-			t.Bytes += uint64(s.bytes) - s.bytesBefore(index+1)
-		}
-		if from == nil {
-			from = s.seg
-			t.Oldest = time.Unix(int64(s.best(max(index+1, s.first)).at), 0)
-		}
+	if n := g.spanAfterLocked(index); n < len(g.mu.spans) {
+		s := &g.mu.spans[n]
+		from, t.Bytes = s.seg, g.bytesAfterLocked(index)
+		t.Oldest = time.Unix(int64(s.best(max(index+1, s.first)).at), 0)
 	}
 	g.mu.RUnlock()
-	if g.log.diskCap.Load() > 0 {
-		t.DiskLeft = max(g.log.diskLeft(from), 0)
+	l := g.log
+	used := l.cappedSideBytes()
+	if from != nil {
+		live := l.segs.snapshot()
+		active := live[len(live)-1]
+		t.Behind = active.start - max(from.start, live[0].start)
+		used += t.Behind + l.segs.size(active)
+	}
+	if most := l.diskCap.Load(); most > 0 {
+		t.DiskLeft = max(most-used, 0)
 	}
 	return t
-}
-
-// diskLeft returns by how much the log may grow before the disk cap takes the segment from. nil
-// stands for the segment after the active one.
-func (l *Log) diskLeft(from *segment) int64 {
-	left := l.diskCap.Load()
-	for _, s := range l.segs.snapshot() {
-		if from != nil && s.id >= from.id {
-			left -= max(l.opts.SegmentBytes, s.written.Load())
-		}
-	}
-	return left
 }

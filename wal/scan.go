@@ -104,6 +104,7 @@ func (s *scanner) fill(dst []raftpb.Entry, max, limit uint64, own bool) ([]raftp
 		}
 		e, full, err := s.step(hold)
 		if err != nil {
+			s.g.noteDamage(s.sp.seg, s.sp.last, err)
 			return dst, err
 		}
 		if full {

@@ -1,8 +1,11 @@
 package wal
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"sync"
@@ -23,6 +26,13 @@ type segment struct {
 	f    File
 	size int64
 	seed uint32
+	// start is the size of all earlier segments, counted from the oldest one at Open. A side file has 0.
+	start int64
+	// side says that this is a side file. entryBytes is the size of its entries, retained or not.
+	side       bool
+	entryBytes int64
+	// unchecked says that only the file's summary was read since Open.
+	unchecked atomic.Bool
 	// written is the offset at which the next frame goes. Everything before it is complete.
 	written atomic.Int64
 	// refs counts readers. A file that left the log is reused or closed only after refs has dropped
@@ -46,16 +56,87 @@ func parseSegmentName(name string) (id uint64, ok bool) {
 	return id, err == nil
 }
 
-// segments holds the log's files in order. The last one is being written.
-type segments struct {
-	mu   sync.Mutex
-	live []*segment
+// openFile opens a segment or a side file, and takes all of it as written.
+func (l *Log) openFile(path string, id uint64) (*segment, error) {
+	f, err := l.opts.FS.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	s := &segment{id: id, name: path, f: f, seed: seed(id)}
+	if s.size, err = f.Size(); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	s.written.Store(s.size)
+	return s, nil
 }
+
+// segments holds the log's files in order.
+type segments struct {
+	nominal   int64 // Options.SegmentBytes
+	sideBytes atomic.Int64
+
+	mu          sync.Mutex
+	live        []*segment // the last one is being written
+	side        []*segment
+	retiredSide []*segment // unused, but with readers
+}
+
+// size counts a segment at its nominal size, or at its written size if a large entry made it longer.
+func (s *segments) size(seg *segment) int64 { return max(s.nominal, seg.written.Load()) }
 
 func (s *segments) push(seg *segment) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
+	if n := len(s.live); n > 0 {
+		seg.start = s.live[n-1].start + s.size(s.live[n-1])
+	}
 	s.live = append(s.live, seg)
-	s.mu.Unlock()
+}
+
+// addSide adds a side file after the others of its id.
+func (s *segments) addSide(file *segment) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.side = slices.Insert(s.side, sort.Search(len(s.side), func(i int) bool { return s.side[i].id > file.id }), file)
+	s.sideBytes.Add(file.size)
+}
+
+// sideFiles returns the side files, oldest first. The caller owns the slice.
+func (s *segments) sideFiles() []*segment {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.side)
+}
+
+// retireSide takes side files out of the log. It returns all retired ones that have no readers left.
+func (s *segments) retireSide(files []*segment) (unread []*segment) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, file := range files {
+		s.side = slices.DeleteFunc(s.side, func(other *segment) bool { return other == file })
+		s.sideBytes.Add(-file.size)
+	}
+	var read []*segment
+	for _, file := range slices.Concat(s.retiredSide, files) {
+		if file.refs.Load() > 0 {
+			read = append(read, file)
+		} else {
+			unread = append(unread, file)
+		}
+	}
+	s.retiredSide = read
+	return unread
+}
+
+// acquire takes a reader's reference to a file. It returns false if the file has left the log.
+func (s *segments) acquire(file *segment) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !slices.Contains(s.live, file) && !slices.Contains(s.side, file) {
+		return false
+	}
+	file.refs.Add(1)
+	return true
 }
 
 // move moves a group's pin from one segment to another. Either may be nil.
@@ -88,9 +169,9 @@ func (s *segments) shed() (out []*segment, oldest uint64) {
 	return out, s.live[0].id
 }
 
-// snapshot returns the live segments, oldest first. The caller owns the slice.
+// snapshot returns the live segments, oldest first. The caller must not change the slice.
 func (s *segments) snapshot() []*segment {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return append([]*segment(nil), s.live...)
+	return slices.Clip(s.live)
 }

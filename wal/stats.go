@@ -40,11 +40,13 @@ func (c *counters) sync(took time.Duration) {
 // Stats describes the log. The fields from Frames to SyncBuckets count since Open.
 type Stats struct {
 	Segments  int
-	DiskBytes int64 // of the log's segments, without SpareBytes
+	DiskBytes int64 // of the log's segments and side files, without SpareBytes
 	// SpareBytes is the size of the files outside the log: spares for reuse, the prepared next
 	// segment, and retired segments that still have readers.
-	SpareBytes  int64
-	OverCap     int64 // bytes by which DiskBytes exceeds Options.MaxDiskBytes
+	SpareBytes int64
+	// OverCap is the number of bytes by which the log exceeds Options.MaxDiskBytes. Side files count in
+	// whole segments, rounded down.
+	OverCap     int64
 	Groups      int
 	CacheBytes  int64
 	IndexBytes  int64
@@ -54,6 +56,13 @@ type Stats struct {
 	Syncs       uint64
 	SyncTime    time.Duration // total over all syncs
 	SyncBuckets [len(SyncBounds) + 1]uint64
+	// SideBytes is the part of DiskBytes that is in side files.
+	SideBytes int64
+	// LeastIndexBytes is the part of IndexBytes that only truncation can free.
+	LeastIndexBytes int64
+	// DamagedFile names the last file in which damage was found since Open, at DamagedAt.
+	DamagedFile string
+	DamagedAt   time.Time
 }
 
 // Stats returns the log's statistics. They are gathered one after another, not at one instant.
@@ -61,12 +70,14 @@ func (l *Log) Stats() Stats {
 	live := l.segs.snapshot()
 	c := &l.stats
 	s := Stats{
-		Segments: len(live), DiskBytes: l.diskBytes(live), SpareBytes: l.keeper.bytes(), CacheBytes: l.cached.Load(),
-		IndexBytes: l.index.count.Load() * markBytes, Frames: c.frames.Load(), Entries: c.entries.Load(), Bytes: c.bytes.Load(),
-		Syncs: c.syncs.Load(), SyncTime: time.Duration(c.syncNanos.Load()),
+		Segments: len(live), SpareBytes: l.keeper.bytes(), CacheBytes: l.cached.Load(),
+		IndexBytes: l.index.bytes(), Frames: c.frames.Load(), Entries: c.entries.Load(), Bytes: c.bytes.Load(),
+		Syncs: c.syncs.Load(), SyncTime: time.Duration(c.syncNanos.Load()), OverCap: l.overCap(),
+		SideBytes: l.segs.sideBytes.Load(), LeastIndexBytes: l.index.spans.Load() * (spanBytes + markBytes),
 	}
-	if most := l.diskCap.Load(); most > 0 {
-		s.OverCap = max(0, s.DiskBytes-most)
+	s.DiskBytes = l.segmentBytes(live) + s.SideBytes
+	if d := l.damaged.Load(); d != nil {
+		s.DamagedFile, s.DamagedAt = d.name, d.at
 	}
 	for i := range c.buckets {
 		s.SyncBuckets[i] = c.buckets[i].Load()
@@ -75,15 +86,6 @@ func (l *Log) Stats() Stats {
 	s.Groups = len(l.groups.m)
 	l.groups.RUnlock()
 	return s
-}
-
-// diskBytes counts each segment at its nominal size, or at its written size if a large entry made
-// it longer.
-func (l *Log) diskBytes(live []*segment) (n int64) {
-	for _, s := range live {
-		n += max(l.opts.SegmentBytes, s.written.Load())
-	}
-	return n
 }
 
 func (k *keeper) bytes() (n int64) {
@@ -101,22 +103,6 @@ func (k *keeper) bytes() (n int64) {
 	return n
 }
 
-// capSegment returns the id of the newest segment that has to go to bring the log below its disk
-// cap, 0 if it is below. The active segment never has to go.
-func (l *Log) capSegment() (id uint64) {
-	most := l.diskCap.Load()
-	if most <= 0 {
-		return 0
-	}
-	live := l.segs.snapshot()
-	over := l.diskBytes(live) - most
-	for i := 0; i < len(live)-1 && over > 0; i++ {
-		id = live[i].id
-		over -= max(l.opts.SegmentBytes, live[i].written.Load())
-	}
-	return id
-}
-
 // GroupPin describes how much of the log a group keeps from being freed.
 type GroupPin struct {
 	Group   uint64
@@ -130,21 +116,16 @@ type GroupPin struct {
 // Pinning returns the groups that need a segment other than the active one, furthest behind first.
 func (l *Log) Pinning() []GroupPin {
 	live := l.segs.snapshot()
-	behind := make(map[uint64]int64, len(live))
-	sum := int64(0)
-	for _, s := range slices.Backward(live[:len(live)-1]) {
-		sum += max(l.opts.SegmentBytes, s.written.Load())
-		behind[s.id] = sum
-	}
+	active := live[len(live)-1]
 	var out []GroupPin
 	for _, g := range l.Groups() {
 		g.mu.RLock()
 		pin, bytes := g.mu.pin, g.bytesLocked()
 		g.mu.RUnlock()
-		if pin == nil || behind[pin.id] == 0 {
+		if pin == nil || pin.id >= active.id {
 			continue
 		}
-		out = append(out, GroupPin{Group: g.id, Segment: pin.id, Behind: behind[pin.id], Entries: bytes, Rewritable: bytes <= MaxRewriteBytes})
+		out = append(out, GroupPin{Group: g.id, Segment: pin.id, Behind: active.start - pin.start, Entries: bytes, Rewritable: bytes <= MaxRewriteBytes})
 	}
 	slices.SortStableFunc(out, func(a, b GroupPin) int { return cmp.Compare(a.Segment, b.Segment) })
 	return out
