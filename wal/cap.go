@@ -5,6 +5,9 @@ import "sort"
 // SetMaxDiskBytes replaces Options.MaxDiskBytes. Any goroutine may call it, and it never waits.
 func (l *Log) SetMaxDiskBytes(n int64) { l.diskCap.Store(n) }
 
+// MaxDiskBytes returns the disk cap of the log that the group belongs to, or 0 if it has none.
+func (g *Group) MaxDiskBytes() int64 { return g.log.diskCap.Load() }
+
 func (l *Log) segmentBytes(live []*segment) int64 {
 	active := live[len(live)-1]
 	return active.start + l.segs.size(active) - live[0].start

@@ -12,7 +12,8 @@
 //     before it.
 //  2. After a crash the log is a prefix of the frames written. Each frame is whole or absent.
 //  3. Damage to bytes that are known to have been synced is an error that names file and offset,
-//     never a shorter log.
+//     never a shorter log. Open reports it, unless the entries there are settled; then Verify or a
+//     reader does. Only a lost side file shortens a log, and no further than Group.AllowMove allowed.
 //  4. Bytes from a file's earlier use, and frames that a recovery cut off, never count.
 //  5. After a failed write or sync nothing more is written, and every later call fails
 //     (ErrPoisoned).
@@ -29,6 +30,7 @@
 //
 // # Concurrency
 //
+// Compact and Verify read files beside all other calls, and must have returned before Close.
 // One lock serializes Append, Rewrite, Reclaim, RemoveGroup and Close. Group's methods may be called at
 // any time from any goroutine. They lock the memory of one group for a short time, and no file is read
 // or written under that lock. The Log owns one goroutine, which prepares the next segment and
@@ -39,6 +41,6 @@
 // The commit point of an Append is its synchronous write (direct.go), or else its fdatasync. The
 // commit point of a new or a retired segment is the sync of the directory after the rename, and the
 // file isn't used in its new role before that.
-// The type recovery explains how a torn tail is told from damage. format.go and bound.go draw the
-// formats, and DESIGN.md gives the reasons.
+// The type recovery explains how a torn tail is told from damage. format.go, bound.go, summary_file.go
+// and side.go draw the formats, and DESIGN.md gives the reasons.
 package wal

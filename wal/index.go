@@ -41,7 +41,7 @@ type location struct {
 	at         int64 // ns since 1970
 }
 
-// indexBudget bounds the number of marks of all groups together. If the index exceeds the budget,
+// indexBudget bounds the marks and spans of all groups together. If the index exceeds the budget,
 // every second mark is dropped and new ones are set at twice the distance. The distance shrinks
 // again after truncation has freed most marks.
 type indexBudget struct {
@@ -63,7 +63,15 @@ const (
 
 func (b *indexBudget) bytes() int64 { return b.count.Load()*markBytes + b.spans.Load()*spanBytes }
 
-func (b *indexBudget) over() bool { return b.bytes() > b.max }
+// mostMarks bounds the marks beyond each span's first, whatever the budget. Appends wait while they are thinned.
+const mostMarks = 2 << 20
+
+func (b *indexBudget) over() bool { return b.exceeds(1) }
+
+// exceeds reports whether an index of so many times the size would be too large.
+func (b *indexBudget) exceeds(times int64) bool {
+	return times*b.bytes() > b.max || times*(b.count.Load()-b.spans.Load()) > mostMarks
+}
 
 // release takes spans with their marks out of the budget.
 func (b *indexBudget) release(spans []span) {
@@ -76,7 +84,7 @@ func (b *indexBudget) release(spans []span) {
 // maybeRelax halves the distance between new marks when less than a quarter of the budget is in
 // use.
 func (b *indexBudget) maybeRelax() {
-	if d := b.dist.Load(); d > b.min && b.bytes() < b.max/4 {
+	if d := b.dist.Load(); d > b.min && !b.exceeds(4) {
 		b.dist.Store(d / 2)
 	}
 }

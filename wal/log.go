@@ -103,10 +103,10 @@ type Log struct {
 	compactor compactor
 }
 
-// Open opens the log in Options.Dir, or creates one. It reads the last segment and those with entries
-// that aren't settled (Group.Settle); of the others it reads the summaries. If the process
-// died while it wrote, Open cuts off the torn tail. Damage that it meets before is a *CorruptError, and
-// missing frames are ErrLost (see Options.Bound); in both cases nothing on disk was changed. nil
+// Open opens the log in Options.Dir, or creates one. It reads the last segment, and those with entries
+// that aren't settled (Group.Settle). Of the others it reads only the summaries. If the process died
+// while it wrote, Open cuts off the torn tail. Damage that it meets before the tail is a *CorruptError,
+// and missing frames are ErrLost (see Options.Bound); in both cases nothing on disk was changed. nil
 // promises that the whole content of the log is durable.
 func Open(o Options) (*Log, error) {
 	if err := o.setDefaults(); err != nil {

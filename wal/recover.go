@@ -201,7 +201,8 @@ func (r *recovery) readAll() (tail int, off, bytes int64, err error) {
 			return tail, off, bytes, r.checkDamage(tail, off)
 		case sum.last.seq == 0 && s.id != firstSegment:
 			// Older segments leave the log only after a sync of the active one.
-			return 0, 0, 0, corrupt(s.name, segmentHeaderSize, "the first frame is damaged: this is the oldest segment left, so it had frames")
+			return 0, 0, 0, corrupt(s.name, segmentHeaderSize,
+				"the first frame is damaged: this is the oldest segment left, so it had frames")
 		}
 		if i > 0 && !r.stored {
 			r.l.keeper.storeSummary(r.segs[tail], r.summary)
@@ -240,7 +241,8 @@ func (r *recovery) readSegment(i int) (sum *summary, stored bool, err error) {
 			return sum, stored, err
 		}
 		if h.flags&^flagFirst != 0 {
-			return nil, false, fmt.Errorf("%w: file %s offset %d: frame flags %#x, this program knows %#x", ErrVersion, s.name, off, h.flags, flagFirst)
+			return nil, false, fmt.Errorf("%w: file %s offset %d: frame flags %#x, this program knows %#x",
+				ErrVersion, s.name, off, h.flags, flagFirst)
 		}
 		if err := sum.addFrame(s.name, h, b); err != nil {
 			return nil, false, err

@@ -71,7 +71,8 @@ func (l *Log) Stats() Stats {
 	c := &l.stats
 	s := Stats{
 		Segments: len(live), SpareBytes: l.keeper.bytes(), CacheBytes: l.cached.Load(),
-		IndexBytes: l.index.bytes(), Frames: c.frames.Load(), Entries: c.entries.Load(), Bytes: c.bytes.Load(),
+		IndexBytes: l.index.bytes(), Frames: c.frames.Load(), Entries: c.entries.Load(),
+		Bytes: c.bytes.Load(),
 		Syncs: c.syncs.Load(), SyncTime: time.Duration(c.syncNanos.Load()), OverCap: l.overCap(),
 		SideBytes: l.segs.sideBytes.Load(), LeastIndexBytes: l.index.spans.Load() * (spanBytes + markBytes),
 	}
