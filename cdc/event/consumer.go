@@ -33,6 +33,9 @@ type Consumer struct {
 	HeadroomBytes int64
 	Headroom      time.Duration
 	HeadroomDisk  int64 // -1: the log has no disk limit
+	// TimeLeft is how long the consumer keeps its position if it reads nothing more, and writes
+	// continue at their present rate. It is at most Headroom.
+	TimeLeft time.Duration
 	// Lost means that events after the position are gone from that replica's log. The consumer
 	// holds nothing back until it is moved forward. Another replica may still have the events:
 	// reading tells.
@@ -47,7 +50,8 @@ func (c *Consumer) JSON(members ...any) json.RawMessage {
 		members = append(members, "history", c.History)
 	}
 	members = append(members, "lag_entries", c.LagEntries, "lag_bytes", c.LagBytes, "lag_seconds", c.Lag.Seconds(),
-		"headroom_bytes", c.HeadroomBytes, "headroom_seconds", c.Headroom.Seconds(), "headroom_disk_bytes", c.HeadroomDisk, "lost", c.Lost)
+		"headroom_bytes", c.HeadroomBytes, "headroom_seconds", c.Headroom.Seconds(), "headroom_disk_bytes", c.HeadroomDisk,
+		"lost", c.Lost, "seconds_left", c.TimeLeft.Seconds())
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false) // the encoder that the object is handed to decides

@@ -9,6 +9,19 @@ import (
 	"github.com/zankv/zankv/cdc/feed/feedpb"
 )
 
+// Connect subscribes without waiting for an event, and fails as Next does. The replica then keeps its log for
+// the reader. So whoever reads a snapshot and then the changes after it connects before reading the rows.
+func (r *Reader) Connect() error {
+	for !r.begun {
+		if _, err := r.receive(); err != nil {
+			if err := r.failed(err); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // connect subscribes at the next replica.
 func (r *Reader) connect() error {
 	address, err := r.search.next(r.candidates)

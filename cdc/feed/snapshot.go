@@ -34,6 +34,8 @@ func (s *Server) Snapshot(req *feedpb.SnapshotRequest, stream grpc.ServerStreami
 	}
 	defer reader.Close()
 	out := &snapshot{server: s, req: req, stream: stream, reader: reader, cut: reader.Cut()}
+	out.hold = holdLog(stream.Context(), src, out.cut.LastEvent.Index)
+	defer out.hold.Release()
 	out.compressor.wanted = req.Compress
 	return toStatus(out.serve(src.ClusterID()))
 }
@@ -78,6 +80,7 @@ type snapshot struct {
 	stream grpc.ServerStreamingServer[feedpb.SnapshotResponse]
 	reader StateReader
 	cut    Cut
+	hold   Hold
 
 	compressor compressor
 
@@ -199,5 +202,6 @@ func (s *snapshot) send(m *feedpb.SnapshotResponse) error {
 		return fmt.Errorf("feed %s-%d: send: %w", s.req.Namespace, s.req.Partition, err)
 	}
 	s.sent = time.Now()
+	s.hold.Move(s.cut.LastEvent.Index)
 	return nil
 }

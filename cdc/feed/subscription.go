@@ -23,6 +23,7 @@ type subscription struct {
 	req    *feedpb.SubscribeRequest
 	stream grpc.ServerStreamingServer[feedpb.SubscribeResponse]
 
+	hold       Hold
 	compressor compressor
 	began      time.Time // when gRPC accepted the last batch, or the stream began
 
@@ -53,6 +54,8 @@ func (s *subscription) serve(ctx context.Context) error {
 		return err
 	}
 	defer c.close()
+	s.hold = holdLog(ctx, s.src, c.at.Index)
+	defer s.hold.Release()
 	c.switched = false
 	if err := s.sendBase(c, st); err != nil {
 		return err
@@ -115,6 +118,7 @@ func (s *subscription) copy(ctx context.Context, c *logScanner, want event.Posit
 				}
 			}
 		}
+		s.hold.Move(c.at.Index)
 		if time.Since(s.sent) > s.server.opts.Bookmark {
 			if err := s.report(c); err != nil {
 				return err

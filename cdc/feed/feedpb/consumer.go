@@ -20,15 +20,21 @@ func ConsumerOf(c *event.Consumer) *Consumer {
 		Id: c.ID, Position: PositionOf(c.Position), History: uint64(c.History),
 		LagEntries: c.LagEntries, LagBytes: c.LagBytes, LagMs: c.Lag.Milliseconds(),
 		HeadroomBytes: c.HeadroomBytes, HeadroomMs: c.Headroom.Milliseconds(), HeadroomDiskBytes: c.HeadroomDisk, Lost: c.Lost,
+		LeftMs: new(c.TimeLeft.Milliseconds()),
 	}
 }
 
 // Event converts a consumer from the wire.
 func (x *Consumer) Event() event.Consumer {
+	left := max(x.HeadroomMs, 0)
+	if x.LeftMs != nil {
+		left = *x.LeftMs
+	}
 	return event.Consumer{
 		ID: x.Id, Position: x.Position.Event(), History: event.History(x.History),
 		LagEntries: x.LagEntries, LagBytes: x.LagBytes, Lag: time.Duration(x.LagMs) * time.Millisecond,
 		HeadroomBytes: x.HeadroomBytes, Headroom: time.Duration(x.HeadroomMs) * time.Millisecond, HeadroomDisk: x.HeadroomDiskBytes, Lost: x.Lost,
+		TimeLeft: time.Duration(left) * time.Millisecond,
 	}
 }
 

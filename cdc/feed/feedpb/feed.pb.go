@@ -2101,8 +2101,10 @@ type Consumer struct {
 	HeadroomDiskBytes int64  `protobuf:"varint,8,opt,name=headroom_disk_bytes,json=headroomDiskBytes,proto3" json:"headroom_disk_bytes,omitempty"`
 	Lost              bool   `protobuf:"varint,9,opt,name=lost,proto3" json:"lost,omitempty"` // events after its position are gone from this replica's log, and it holds nothing back
 	History           uint64 `protobuf:"fixed64,10,opt,name=history,proto3" json:"history,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// How long the position lasts if the consumer reads nothing more, at the present rate of writes. Earlier releases don't send it.
+	LeftMs        *int64 `protobuf:"varint,11,opt,name=left_ms,json=leftMs,proto3,oneof" json:"left_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Consumer) Reset() {
@@ -2201,6 +2203,13 @@ func (x *Consumer) GetLost() bool {
 func (x *Consumer) GetHistory() uint64 {
 	if x != nil {
 		return x.History
+	}
+	return 0
+}
+
+func (x *Consumer) GetLeftMs() int64 {
+	if x != nil && x.LeftMs != nil {
+		return *x.LeftMs
 	}
 	return 0
 }
@@ -2472,7 +2481,7 @@ const file_feed_proto_rawDesc = "" +
 	"\tconsumers\x18\x01 \x03(\v2\x17.zankv.feed.v1.ConsumerR\tconsumers\x12\x1f\n" +
 	"\vlimit_bytes\x18\x02 \x01(\x04R\n" +
 	"limitBytes\x12\x19\n" +
-	"\blimit_ms\x18\x03 \x01(\x03R\alimitMs\"\xca\x02\n" +
+	"\blimit_ms\x18\x03 \x01(\x03R\alimitMs\"\xf4\x02\n" +
 	"\bConsumer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x123\n" +
 	"\bposition\x18\x02 \x01(\v2\x17.zankv.feed.v1.PositionR\bposition\x12\x1f\n" +
@@ -2486,7 +2495,10 @@ const file_feed_proto_rawDesc = "" +
 	"\x13headroom_disk_bytes\x18\b \x01(\x03R\x11headroomDiskBytes\x12\x12\n" +
 	"\x04lost\x18\t \x01(\bR\x04lost\x12\x18\n" +
 	"\ahistory\x18\n" +
-	" \x01(\x06R\ahistory\"\xac\x02\n" +
+	" \x01(\x06R\ahistory\x12\x1c\n" +
+	"\aleft_ms\x18\v \x01(\x03H\x00R\x06leftMs\x88\x01\x01B\n" +
+	"\n" +
+	"\b_left_ms\"\xac\x02\n" +
 	"\aProblem\x12/\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1b.zankv.feed.v1.Problem.KindR\x04kind\x12/\n" +
 	"\x06oldest\x18\x02 \x01(\v2\x17.zankv.feed.v1.PositionR\x06oldest\x12\x1c\n" +
@@ -2630,6 +2642,7 @@ func file_feed_proto_init() {
 		(*SnapshotResponse_End)(nil),
 	}
 	file_feed_proto_msgTypes[19].OneofWrappers = []any{}
+	file_feed_proto_msgTypes[24].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -169,7 +169,7 @@ func (r *Replica) Holding() (feed.Holding, error) {
 	defer r.h.mu.Unlock()
 	out := feed.Holding{First: st.Oldest.Index + 1, Bytes: r.h.bytesLocked(st.Oldest.Index), LimitBytes: LimitBytes, LimitAge: LimitAge}
 	for _, id := range slices.Sorted(maps.Keys(r.h.mu.consumers)) {
-		c := feed.Consumer{ID: id, Position: r.h.mu.consumers[id], HeadroomBytes: LimitBytes, Headroom: LimitAge, HeadroomDisk: -1}
+		c := feed.Consumer{ID: id, Position: r.h.mu.consumers[id], HeadroomBytes: LimitBytes, Headroom: LimitAge, TimeLeft: LimitAge, HeadroomDisk: -1}
 		c.Lost = c.Position.Index < st.Oldest.LastEvent.Index
 		if last := st.Head.LastEvent.Index; last > c.Position.Index {
 			c.LagEntries, c.LagBytes = last-c.Position.Index, r.h.bytesLocked(c.Position.Index)
