@@ -13,6 +13,7 @@ const (
 	CodeLineSlow        Code = "line-slow"          // both ends of a link wait for the network between them
 	CodeHistory         Code = "history-mismatch"   // the position belongs to another history
 	CodeLogCompacted    Code = "log-compacted"      // the log no longer has the next events
+	CodeGap             Code = "gap"                // the sink lacks events that the log has dropped
 	CodePlaceAtRisk     Code = "place-at-risk"      // the log will soon drop the next events
 	CodeDecode          Code = "decode"             // filtering and encoding take most of the time
 	CodeCorrupt         Code = "corrupt"            // the data read is damaged

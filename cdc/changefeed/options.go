@@ -75,7 +75,7 @@ func (s *Spec) FittingRunner() string {
 		{"large", s.Large != ""}, {"masks", len(s.Masks) > 0}, {"old-value", s.OldValue}, {"partitioner", s.Partitioner != ""},
 		{"all-databases", s.AllDatabases}, {"parent", s.Parent != ""},
 		{"plain-keys", s.PlainKeys}, {"tables", s.ByTable()}, {"heartbeats", s.HeartbeatsApart()},
-		{"state-lines", s.Records == States && !s.Keyed()}, {"takeover", s.Takeover != nil},
+		{"state-lines", s.Records == States && !s.Keyed()}, {"takeover", s.Takeover != nil}, {"on-gap", s.OnGap == GapFail},
 	} {
 		if o.set {
 			options = append(options, o.name)

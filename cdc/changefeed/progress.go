@@ -9,7 +9,7 @@ type State string
 
 const (
 	Normal   State = "normal"   // it runs
-	Warning  State = "warning"  // it has a problem and retries, or may soon lose its place
+	Warning  State = "warning"  // it has a problem and retries, may soon lose its place, or has a gap
 	Paused   State = "paused"   // its user paused it
 	Failed   State = "failed"   // it stopped, and a retry won't help before somebody acts
 	Finished State = "finished" // it reached its end
@@ -68,6 +68,8 @@ type Progress struct {
 	// Leftovers says why readers of records of States may keep keys that are gone; "" if they don't.
 	// It stays until the sink is another one, or the checkpoint is set by hand.
 	Leftovers string `json:"leftovers,omitempty"`
+	// Gap is the last loss of changes, or nil. Spec.OpenGap tells whether it still counts.
+	Gap *Gap `json:"gap,omitempty"`
 
 	// Partitions is the count that the owner has found if it differs from what its process knew, and otherwise 0.
 	Partitions uint32 `json:"partitions,omitempty"`

@@ -105,6 +105,19 @@ type Head struct {
 	// Held is the exact number of bytes in the log after each consumer's registered position. It
 	// covers the consumers in Headroom.
 	Held map[string]uint64
+	// Lost has the registered positions that this replica's log has dropped, by consumer.
+	Lost map[string]event.Position
+}
+
+// SetConsumers fills in Headroom, Held and Lost.
+func (h *Head) SetConsumers(all []event.Consumer) {
+	h.Headroom, h.Held, h.Lost = map[string]int64{}, map[string]uint64{}, map[string]event.Position{}
+	for _, c := range all {
+		h.Headroom[c.ID], h.Held[c.ID] = Headroom(c.HeadroomBytes, c.HeadroomDisk, c.Lost), c.LagBytes
+		if c.Lost {
+			h.Lost[c.ID] = c.Position
+		}
+	}
 }
 
 // Headroom returns how many bytes can be written before a consumer's place is lost: the smaller of

@@ -85,8 +85,11 @@ type Spec struct {
 	Digests bool `json:"digests"`
 	// Archive is the sink of a file:// or s3:// changefeed of the same namespace; "" means none. If this
 	// changefeed loses its place in the log, it continues from the archive. If the archive can't
-	// help, a snapshot of the state replaces the lost events.
+	// help, OnGap decides.
 	Archive string `json:"archive,omitempty"`
+	OnGap   OnGap  `json:"on_gap,omitempty"`
+	// GapsAccepted is the Gap.Found up to which an operator, or a backup, has accepted gaps.
+	GapsAccepted int64 `json:"gaps_accepted,omitempty"`
 	// BandwidthBytes limits the bytes that each partition sends in a second; 0 means no limit.
 	BandwidthBytes int64 `json:"bandwidth_bytes,omitempty"`
 	// Runner is the kind of process that runs the changefeed: RunBySyncer, or the data nodes as
@@ -221,7 +224,7 @@ func (s *Spec) Validate() error {
 		return fmt.Errorf("changefeed %s: bandwidth of %d bytes a second: want 0 or more", s.ID, s.BandwidthBytes)
 	}
 	for _, check := range []func() error{
-		s.validateRecords, s.validateOptions, s.validateDatabases, s.validateTakeover, s.Filter.validate,
+		s.validateRecords, s.validateOptions, s.validateDatabases, s.validateTakeover, s.validateOnGap, s.Filter.validate,
 	} {
 		if err := check(); err != nil {
 			return err

@@ -68,6 +68,7 @@ func (s *Server) take(ctx context.Context, st *step) (err error) {
 		st.child.Created = s.now().UnixNano()
 		if err = s.opts.Registry.Create(ctx, st.child); err == nil {
 			s.opts.Logger.Info("changefeed is defined", "changefeed", st.child.ID, "namespace", st.child.Namespace)
+			s.beginHolds(ctx, &st.child)
 		}
 	case updateChild:
 		_, err = s.opts.Registry.Update(ctx, st.child)

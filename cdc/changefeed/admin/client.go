@@ -67,6 +67,10 @@ func (c *Client) Update(ctx context.Context, id string, change Change) (Status, 
 		return s, failure(NotSupported, "changefeed %s doesn't cover all databases: the node runs an earlier release, "+
 			"and has made only the other changes: repeat it when all nodes run the new release", id)
 	}
+	if err == nil && (change.OnGap != nil && *change.OnGap != s.Spec.OnGap || change.GapsAccepted > s.Spec.GapsAccepted) {
+		return s, failure(NotSupported, "changefeed %s: the node runs an earlier release that knows no gaps, and has "+
+			"made only the other changes: repeat it when all nodes run the new release", id)
+	}
 	return s, err
 }
 

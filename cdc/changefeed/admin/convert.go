@@ -29,7 +29,7 @@ func specToPB(s *changefeed.Spec) *adminpb.Spec {
 		Created: s.Created, Generation: s.Generation, Runner: s.Runner,
 		Records: string(s.Records), Schemas: s.Schemas, Large: string(s.Large), Partitioner: string(s.Partitioner), Masks: masksToPB(s.Masks),
 		OldValue: s.OldValue, PlainKeys: s.PlainKeys, Handover: s.Handover, Takeover: takeoverToPB(s.Takeover),
-		AllDatabases: s.AllDatabases, Parent: s.Parent,
+		AllDatabases: s.AllDatabases, Parent: s.Parent, OnGap: string(s.OnGap), GapsAccepted: s.GapsAccepted,
 	}
 }
 
@@ -43,6 +43,7 @@ func specFromPB(s *adminpb.Spec) changefeed.Spec {
 		OldValue: s.GetOldValue(), PlainKeys: s.GetPlainKeys(),
 		Handover: s.GetHandover(), Takeover: takeoverFromPB(s.GetTakeover()),
 		AllDatabases: s.GetAllDatabases(), Parent: s.GetParent(),
+		OnGap: changefeed.OnGap(s.GetOnGap()), GapsAccepted: s.GetGapsAccepted(),
 	}
 }
 
@@ -123,11 +124,23 @@ func statusFromPB(pb *adminpb.Changefeed) (Status, error) {
 	return s, nil
 }
 
+func positionToPB(p event.Position) *adminpb.Position {
+	return &adminpb.Position{Term: p.Term, Index: p.Index}
+}
+
+func positionFromPB(p *adminpb.Position) event.Position {
+	return event.Position{Term: p.GetTerm(), Index: p.GetIndex()}
+}
+
 func progressToPB(p *changefeed.Progress) *adminpb.Progress {
 	pb := &adminpb.Progress{
-		Position: &adminpb.Position{Term: p.Position.Term, Index: p.Position.Index}, Chain: p.Chain[:], Time: p.Time, Forced: p.Forced,
+		Position: positionToPB(p.Position), Chain: p.Chain[:], Time: p.Time, Forced: p.Forced,
 		State: string(p.State), Generation: p.Generation, Owner: p.Owner, Epoch: p.Epoch, Updated: p.Updated, Figures: figuresToPB(&p.Figures),
 		History: uint64(p.History),
+	}
+	if g := p.Gap; g != nil {
+		pb.Gap = &adminpb.Gap{After: positionToPB(g.After), From: g.From, Through: positionToPB(g.Through), Until: g.Until,
+			Count: g.Count, LastAfter: positionToPB(g.LastAfter), Found: g.Found}
 	}
 	if t := p.Trouble; t != nil {
 		pb.Trouble = &adminpb.Trouble{Stage: string(t.Stage), Code: string(t.Code), Reason: t.Reason, Action: t.Action, Since: t.Since}
@@ -137,12 +150,16 @@ func progressToPB(p *changefeed.Progress) *adminpb.Progress {
 
 func progressFromPB(pb *adminpb.Progress) (changefeed.Progress, error) {
 	p := changefeed.Progress{
-		Position: event.Position{Term: pb.GetPosition().GetTerm(), Index: pb.GetPosition().GetIndex()}, Time: pb.Time, Forced: pb.Forced,
+		Position: positionFromPB(pb.Position), Time: pb.Time, Forced: pb.Forced,
 		State: changefeed.State(pb.State), Generation: pb.Generation, Owner: pb.Owner, Epoch: pb.Epoch, Updated: pb.Updated,
 		Figures: figuresFromPB(pb.GetFigures()), History: event.History(pb.History),
 	}
 	if copy(p.Chain[:], pb.Chain) != len(pb.Chain) || len(pb.Chain) != len(p.Chain) {
 		return p, fmt.Errorf("chain of %d bytes, want %d", len(pb.Chain), len(p.Chain))
+	}
+	if g := pb.Gap; g != nil {
+		p.Gap = &changefeed.Gap{After: positionFromPB(g.After), From: g.From, Through: positionFromPB(g.Through),
+			Until: g.Until, Count: g.Count, LastAfter: positionFromPB(g.LastAfter), Found: g.Found}
 	}
 	if t := pb.Trouble; t != nil {
 		p.Trouble = &changefeed.Trouble{Stage: changefeed.Stage(t.Stage), Code: changefeed.Code(t.Code), Reason: t.Reason, Action: t.Action, Since: t.Since}
@@ -178,6 +195,9 @@ type Change struct {
 	Heartbeat                          *time.Duration
 	Digests, AllDatabases, Handover    *bool
 	BandwidthBytes                     *int64
+	OnGap                              *changefeed.OnGap
+	// GapsAccepted accepts the gaps that were found up to this time.
+	GapsAccepted int64
 	// Generation is the generation that the definition must have; 0 accepts any.
 	Generation uint64
 	// Restart allows the changes that otherwise need a pause. Nodes of former releases ignore it.
@@ -188,7 +208,7 @@ func (c *Change) toPB(id string) *adminpb.UpdateRequest {
 	r := &adminpb.UpdateRequest{
 		Id: id, SinkUri: c.SinkURI, From: c.From, To: c.To, Archive: c.Archive, Digests: c.Digests, BandwidthBytes: c.BandwidthBytes, Runner: c.Runner,
 		Format: (*string)(c.Format), Heartbeat: (*int64)(c.Heartbeat), Generation: c.Generation, Restart: c.Restart,
-		AllDatabases: c.AllDatabases, Handover: c.Handover,
+		AllDatabases: c.AllDatabases, Handover: c.Handover, OnGap: (*string)(c.OnGap), GapsAccepted: c.GapsAccepted,
 	}
 	if c.Filter != nil {
 		r.Filter = filterToPB(c.Filter)
@@ -233,5 +253,9 @@ func changed(s changefeed.Spec, r *adminpb.UpdateRequest) (_ changefeed.Spec, be
 	if r.BandwidthBytes != nil {
 		s.BandwidthBytes = *r.BandwidthBytes
 	}
+	if r.OnGap != nil {
+		s.OnGap = changefeed.OnGap(*r.OnGap)
+	}
+	s.GapsAccepted = max(s.GapsAccepted, r.GapsAccepted)
 	return s, beside
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin/adminpb"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
-	"github.com/zankv/zankv/cdc/event"
 )
 
 // Options are the options of a Server. All are required except the durations and the logger.
@@ -92,6 +91,7 @@ func (s *Server) Create(ctx context.Context, r *adminpb.CreateRequest) (*adminpb
 		return nil, named(err)
 	}
 	s.opts.Logger.Info("changefeed is defined", "changefeed", spec.ID, "namespace", spec.Namespace)
+	s.beginHolds(ctx, &spec)
 	pb, err := s.shown(ctx, spec)
 	if err != nil {
 		return nil, err
@@ -384,22 +384,4 @@ func (s *Server) remove(ctx context.Context, spec *changefeed.Spec) error {
 	})
 	s.endHolds(ctx, spec)
 	return nil
-}
-
-// letGoWithin is how long Remove tries to end the holds on the logs. A hold that remains ends by
-// the log's limits for consumers.
-const letGoWithin = 5 * time.Second
-
-// endHolds ends a removed changefeed's holds on the partitions' logs.
-func (s *Server) endHolds(ctx context.Context, spec *changefeed.Spec) {
-	ctx, cancel := context.WithTimeout(ctx, letGoWithin)
-	defer cancel()
-	partitions, _ := s.opts.Partitions(spec.Namespace)
-	eachPartition(partitions, func(n uint32) {
-		err := s.opts.Source.Hold(ctx, spec.Namespace, n, spec.Consumer(), event.Position{})
-		if err != nil {
-			s.opts.Logger.Warn("the log is still kept for a changefeed that was removed; it ends by the limits for consumers",
-				"changefeed", spec.ID, "namespace", spec.Namespace, "partition", n, "error", err)
-		}
-	})
 }

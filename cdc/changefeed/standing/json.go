@@ -23,9 +23,10 @@ func (s Partition) MarshalJSON() ([]byte, error) {
 		Partition uint32              `json:"partition"`
 		State     changefeed.State    `json:"state"`
 		Trouble   *changefeed.Trouble `json:"trouble,omitempty"`
+		Gap       *changefeed.Gap     `json:"gap,omitempty"`
 		Owner     string              `json:"owner,omitempty"`
 		*checkpoint
-	}{Partition: s.Partition, State: s.State, Trouble: s.Trouble, Owner: s.Owner}
+	}{Partition: s.Partition, State: s.State, Trouble: s.Trouble, Gap: s.Gap, Owner: s.Owner}
 	if p := &s.Progress; s.Begun {
 		o.checkpoint = &checkpoint{p.Position, p.Chain, p.Time, p.Forced, p.Epoch, p.Updated, p.Figures}
 	}

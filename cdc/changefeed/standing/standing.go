@@ -17,6 +17,8 @@ type Partition struct {
 	Partition uint32
 	State     changefeed.State
 	Trouble   *changefeed.Trouble
+	// Gap is nil unless the partition has one that isn't accepted.
+	Gap *changefeed.Gap
 	// Owner is the process that runs the partition; "" if none does.
 	Owner string
 	// Begun is true if the partition has a checkpoint. Otherwise Progress means nothing. Without an
@@ -25,12 +27,24 @@ type Partition struct {
 	Progress changefeed.Progress
 }
 
+// Troubles returns the partition's trouble, and its gap if that is another matter.
+func (s *Partition) Troubles(spec *changefeed.Spec) (all []*changefeed.Trouble) {
+	if s.Trouble != nil {
+		all = append(all, s.Trouble)
+	}
+	if s.Gap != nil && (s.Trouble == nil || s.Trouble.Code != changefeed.CodeGap) {
+		all = append(all, s.Gap.Trouble(spec))
+	}
+	return all
+}
+
 // Of returns the state of all partitions, by number.
 func Of(s *admin.Status, now time.Time) []Partition {
 	all := make([]Partition, 0, s.Partitions)
 	for n := range Count(s) {
 		st := Partition{Partition: n, Owner: s.Owners[n].Process}
 		st.Progress, st.Begun = s.Progress[n]
+		st.Gap = s.Spec.OpenGap(&st.Progress)
 		st.State, st.Trouble = worker.Standing(&s.Feed, n, now)
 		if f := &st.Progress.Figures; st.Owner == "" {
 			f.EventsPerSecond, f.BytesPerSecond, f.Buffered = 0, 0, 0

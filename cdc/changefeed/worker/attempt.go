@@ -171,6 +171,7 @@ func (w *worker) begin(s *startPoint, writer changefeed.Writer, before event.Pos
 	}
 	if (s.rewind || s.durable.Position.Compare(before) < 0) && s.durable.Position != w.mu.held {
 		w.mu.held, w.mu.saved, w.mu.back = event.Position{}, event.Position{}, true
+		w.mu.unheldAt = changefeed.Reached{}
 	}
 	p.Position, p.Chain, p.History, p.Time, p.Began = s.durable.Position, s.durable.Chain, s.durable.History, s.durable.Time, s.began
 	if w.mu.snapshotAfter = nil; s.emptied {

@@ -13,7 +13,7 @@ import (
 // that before the sink is opened. The definition's From may mean another position later; "latest"
 // always does. Suppose an owner gave the sink events that never arrived, or is still waiting for
 // the sink. Without the saved start, the next owner or attempt would begin further on and skip
-// those events. Saving it also makes the log keep what follows.
+// those events. The log is held from there at once.
 func (w *worker) settleBegin(ctx context.Context) error {
 	p := w.checkpoint()
 	if p.Began == "" && !p.Position.IsZero() || p.Snapshot {
@@ -29,6 +29,9 @@ func (w *worker) settleBegin(ctx context.Context) error {
 	if _, err := event.ParsePosition(from); err != nil { // a position always means the same
 		if began = from; p.Began != from {
 			place, err = w.beginning(ctx, from)
+			if err == nil && from == "earliest" && !w.spec.IsLink() {
+				place, err = w.earliestAtCreation(ctx, place)
+			}
 			if errors.Is(err, errCompacted) {
 				began, err = "", nil // an archive or a snapshot comes first
 			}
@@ -45,7 +48,33 @@ func (w *worker) settleBegin(ctx context.Context) error {
 		w.wake()
 	}
 	// The keeper saves it. While the registry can't be reached, nothing is written.
-	return w.awaitSaved(ctx, func(p *changefeed.Progress) bool { return p.Began == began })
+	err = w.awaitSaved(ctx, func(p *changefeed.Progress) bool { return p.Began == began })
+	if p = w.checkpoint(); err == nil && began != "" && !w.spec.IsLink() && !w.holdsLog() {
+		w.hold(ctx, cmp.Or(p.Position, event.LogStart), p.Chain)
+	}
+	return err
+}
+
+// earliestAtCreation returns where the log began when the changefeed was created, given where it begins today. If
+// the two differ, reading from there reveals the gap.
+func (w *worker) earliestAtCreation(ctx context.Context, today changefeed.Reached) (changefeed.Reached, error) {
+	if today.Position.IsZero() {
+		return today, nil
+	}
+	call, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	head, err := w.o.Source.Head(call, w.spec.Namespace, w.partition)
+	if err != nil {
+		return today, ended(ctx, w.sourceError(err))
+	}
+	switch held, lost := head.Lost[w.spec.Consumer()]; {
+	case !lost || held.Index >= today.Position.Index:
+		return today, nil
+	case held == event.LogStart:
+		return changefeed.Reached{History: today.History}, nil
+	default:
+		return changefeed.Reached{Position: held, History: today.History}, nil
+	}
 }
 
 // sameHistory checks that the source's log is the one that the checkpoint belongs to. A sink that

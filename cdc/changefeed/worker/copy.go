@@ -73,7 +73,7 @@ func (a *attempt) readLog() error {
 // copy gives the writer everything that the stream delivers, until io.EOF or another error.
 func (a *attempt) copy(stream changefeed.Stream) error {
 	done := a.read.Done()
-	for {
+	for first := true; ; {
 		select {
 		case <-done: // a stream with buffered events doesn't check its context
 			return context.Cause(a.read)
@@ -87,8 +87,11 @@ func (a *attempt) copy(stream changefeed.Stream) error {
 			a.w.setLost("")
 			a.log = false
 		}
-		if item.Event != nil {
-			err = a.event(item)
+		if after := a.at.After; item.Event != nil {
+			if err = a.event(item); first && err == nil {
+				a.w.gapFilled(after)
+			}
+			first = false
 		} else {
 			err = a.bookmark(item)
 		}
@@ -195,6 +198,9 @@ func (a *attempt) bookmark(item *changefeed.Item) error {
 	if err := a.sameHistory(item.Stamp); err != nil {
 		return err
 	}
+	if a.at.After.IsZero() && a.at.ChainKnown && item.Stamp.Chain != a.at.Chain { // the log has dropped all events
+		return fmt.Errorf("%w: it has nothing up to %s", errCompacted, item.Position)
+	}
 	now := time.Now()
 	finished := a.to.reachedByBookmark(item.Position, item.Time)
 	first := a.at.After == a.last.Position && item.Position != a.at.After
@@ -237,6 +243,9 @@ func (a *attempt) rejoin(cause error) error {
 			What:   lost + ", and a snapshot is of a later state than that at its end",
 			Action: fmt.Sprintf("set the checkpoint to what the log still has (zankv-cdc checkpoint set %s), or give it an archive", a.w.spec.ID),
 		}
+	}
+	if err := a.beginGap(); err != nil {
+		return err
 	}
 	a.w.setLost(lost + ": a snapshot of the state replaces it")
 	return a.snapshot()
@@ -290,9 +299,14 @@ func (a *attempt) snapshot() error {
 		// place before it is lost anyway.
 		w.hold(a.read, next.After, next.Chain)
 	}
+	if err := a.saveGapEnd(&base); err != nil {
+		return err
+	}
 	if err := a.saveInSnapshot(); err != nil {
 		return err
 	}
+	w.pace.inSnapshot.Store(true)
+	defer w.pace.inSnapshot.Store(false)
 	if err := a.writer.BeginSnapshot(a.write, &base); err != nil {
 		return ended(a.write, asError(err))
 	}
@@ -340,6 +354,7 @@ func (a *attempt) copyRows(rows changefeed.Rows) error {
 		if err != nil {
 			return ended(a.read, a.w.sourceError(err))
 		}
+		a.w.pace.addRows(ev)
 		if err := a.writer.Rows(a.write, ev, names); err != nil {
 			return ended(a.write, asError(err))
 		}

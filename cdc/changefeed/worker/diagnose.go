@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/bytesize"
+	"github.com/zankv/zankv/cdc/base/catchup"
 	"github.com/zankv/zankv/cdc/changefeed"
 )
 
@@ -30,6 +31,10 @@ type Signs struct {
 	// Lost describes a lost place in the log and how it is being replaced. Behind describes what
 	// the sink lost. Both are "" otherwise.
 	Lost, Behind string
+	// Gap describes a gap that isn't accepted; nil if there is none.
+	Gap *changefeed.Trouble
+	// Rates compares the changefeed's throughput with that of the writers.
+	Rates catchup.Rates
 	// FullSync says that Lost describes a full sync that the sink asked for, and no loss.
 	FullSync bool
 	// Broker says that the sink is a changefeed.BrokerSink.
@@ -51,12 +56,19 @@ type Signs struct {
 	SourceBusy, TargetBusy float64
 }
 
+// KeepMoreLog tells an operator how the log can keep a position for longer.
+const KeepMoreLog = "let the log keep more (a larger disk, wal_max_disk_bytes, wal_consumer_seconds, wal_consumer_bytes)"
+
+// RiskWithin is the longest notice that an operator gets before a position is lost.
+const RiskWithin = 6 * time.Hour
+
 // Thresholds of a diagnosis.
 const (
 	// hintLag is the lag in seconds from which a slow stage is reported. A smaller lag is normal.
 	hintLag = 3
 	// A place in the log is at risk in two cases: the headroom is less than a quarter of the lag,
-	// or it will be used up within riskSeconds while the lag is at least riskLag seconds and grows.
+	// or it will be used up soon while the lag is at least riskLag seconds and grows. Soon means within
+	// the lag's own duration, but at least riskSeconds and at most RiskWithin.
 	riskSeconds, riskLag = 60, 10
 	// largeShare is the share of time from which a stage counts as what holds a changefeed back.
 	largeShare = 0.3
@@ -64,18 +76,21 @@ const (
 
 // Diagnose names what holds a changefeed back. In the state Warning that is a problem. In the state
 // Normal it is the stage that takes most of the time, if the changefeed lags. It returns nil if
-// nothing holds it back, and leaves Trouble.Since empty.
+// nothing holds it back, and sets Trouble.Since only for a gap.
 func Diagnose(s *Signs) (changefeed.State, *changefeed.Trouble) {
 	warnings := []func(*Signs) *changefeed.Trouble{atRisk, failing, lost, behind, unsaved, doubtful, fallsBehind}
 	for _, warning := range warnings {
 		if t := warning(s); t != nil {
-			return changefeed.Warning, t
+			return changefeed.Warning, withRates(s, t)
 		}
+	}
+	if s.Gap != nil {
+		return changefeed.Warning, withRates(s, s.Gap)
 	}
 	if s.Figures.LagSeconds < hintLag+s.Linger {
 		return changefeed.Normal, nil
 	}
-	return changefeed.Normal, slow(s)
+	return changefeed.Normal, withRates(s, slow(s))
 }
 
 func failing(s *Signs) *changefeed.Trouble {
@@ -111,8 +126,7 @@ func lost(s *Signs) *changefeed.Trouble {
 	}
 	return &changefeed.Trouble{
 		Stage: changefeed.StageCompaction, Code: changefeed.CodeLogCompacted, Reason: s.Lost,
-		Action: "nothing, it continues by itself; to avoid this, keep more log (wal_consumer_bytes, " +
-			"wal_consumer_seconds), or speed up the sink",
+		Action: "it continues by itself; to avoid this, speed up the sink, or " + KeepMoreLog,
 	}
 }
 
@@ -127,7 +141,7 @@ func atRisk(s *Signs) *changefeed.Trouble {
 	if s.LagGrowth > 0 {
 		left = float64(f.HeadroomBytes) / s.LagGrowth
 	}
-	soon := left >= 0 && left < riskSeconds && f.LagSeconds >= riskLag
+	soon := left >= 0 && left < min(max(f.LagSeconds, riskSeconds), RiskWithin.Seconds()) && f.LagSeconds >= riskLag
 	lag := max(f.LagBytes, s.Held) // LagBytes assumes entries of average size
 	if uint64(f.HeadroomBytes) >= lag/4 && !soon {
 		return nil
@@ -138,7 +152,7 @@ func atRisk(s *Signs) *changefeed.Trouble {
 	if left >= 0 {
 		t.Reason += fmt.Sprintf(": in %s at the present rate", time.Duration(left*float64(time.Second)).Round(time.Second))
 	}
-	t.Action = "let the log keep more (wal_consumer_bytes), or write less meanwhile"
+	t.Action = "write less meanwhile, or " + KeepMoreLog
 	if why := holding(s); why != nil {
 		t.Reason += "; what holds it back: " + why.Reason
 		t.Action += "; " + why.Action

@@ -28,6 +28,7 @@
 //  5. The start of a partition is determined and saved before Sink.Open. So "latest" means one
 //     position, even if an owner dies before the first event.
 //  6. A failure that doesn't end by itself stops only its own partition. So does a panic.
+//  7. A gap is saved before the snapshot that replaces it begins.
 //
 // Cost. An event costs an uncontended lock and two comparisons, and no allocation. An idle
 // partition has four goroutines here, besides those of its writer and stream. It wakes once a

@@ -55,7 +55,8 @@ func (w *worker) saveDue(p *changefeed.Progress, now time.Time) bool {
 		return true
 	case k.savedAt.IsZero(), p.State != k.saved.State, p.Forced != k.saved.Forced, p.Began != k.saved.Began:
 		return true
-	case p.InSnapshot != k.saved.InSnapshot, p.Leftovers != k.saved.Leftovers, p.Store != k.saved.Store:
+	case p.InSnapshot != k.saved.InSnapshot, p.Leftovers != k.saved.Leftovers, p.Store != k.saved.Store,
+		p.Gap != k.saved.Gap:
 		return true
 	case p.State == changefeed.Warning && (p.Trouble.Code != k.saved.Trouble.Code || p.Trouble.Code == changefeed.CodeRegistry):
 		return true
@@ -152,6 +153,9 @@ func (w *worker) takeDurableLocked() {
 	}
 	p.Position, p.Chain, p.History, p.Time, p.Store = d.Position, d.Chain, cmp.Or(d.History, w.mu.resume.History), d.Time, w.mu.resume.Store
 	p.Forced, p.Snapshot, p.Began = false, false, ""
+	if p.Gap != nil && w.spec.SnapshotEndsGap() && !p.InSnapshot && (anew || p.Position.Compare(p.Gap.LastAfter) > 0) {
+		p.Gap = nil
+	}
 	w.mu.health.recover()
 }
 
@@ -172,6 +176,9 @@ func (w *worker) observe(now time.Time) *changefeed.Progress {
 	signs := Signs{Changefeed: w.spec.ID, Broker: w.broker.Load(), Bandwidth: w.spec.BandwidthBytes, BudgetUsed: w.o.Budget.Used(), BudgetTotal: w.o.Budget.Total(),
 		Failure: health.warned(now), Tries: health.tries, Lost: health.lost, FullSync: health.full, Behind: health.behind, Registry: health.registry,
 		Doubt: cmp.Or(w.meter.Doubt.Load(), leftoversError(w.spec.ID, p.Leftovers))}
+	if gap := w.spec.OpenGap(&p); gap != nil {
+		signs.Gap = gap.Trouble(w.spec)
+	}
 	signs.Trying, signs.TryingFor = w.trying(now)
 	w.measure(now, &l, &head, headAt, &signs)
 	p.Figures = signs.Figures
@@ -200,7 +207,7 @@ func (w *worker) trying(now time.Time) (*changefeed.Error, time.Duration) {
 
 // setTroubleSince fills in when the trouble began.
 func (w *worker) setTroubleSince(p *changefeed.Progress, h *health, now time.Time) {
-	if p.Trouble == nil {
+	if p.Trouble == nil || p.Trouble.Since != 0 {
 		return
 	}
 	before := w.live.Load()
@@ -245,7 +252,9 @@ func (w *worker) measure(now time.Time, l *lag, head *changefeed.Head, headAt ti
 	if headAt.After(k.headAt) {
 		k.headAt = headAt
 		k.trend.add(now, f.LagEntries, bytes)
+		w.pace.observe(headAt, head.Applied.Index, l.position.Index, w.recentEntryBytes(head), f.Buffered)
 	}
+	s.Rates = w.pace.rates
 	growth, bytesGrowth := k.trend.growth()
 	f.ETASeconds, s.LagGrowth = eta(f.LagEntries, growth), bytesGrowth
 	if s.Link = w.spec.IsLink(); s.Link {

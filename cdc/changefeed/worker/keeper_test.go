@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/event"
 )
 
 // A checkpoint is never ahead of the sink, whatever the writer still holds.
@@ -249,7 +251,7 @@ func TestHoldsWhatIsSaved(t *testing.T) {
 		for range 100 {
 			w.source.logs[0].add(2)
 			after(500 * time.Millisecond)
-			if n := len(w.source.held()); n > 0 && w.source.held()[n-1].Compare(w.progress(0).Position) > 0 {
+			if n := len(w.source.held()); n > 0 && w.source.held()[n-1].Compare(cmp.Or(w.progress(0).Position, event.LogStart)) > 0 {
 				t.Fatalf("held at %s, saved %s", w.source.held()[n-1], w.progress(0).Position)
 			}
 		}

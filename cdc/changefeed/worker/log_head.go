@@ -44,7 +44,16 @@ func (w *worker) holdDue() (event.Position, event.Chain, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	saved, chain := w.mu.saved, w.mu.savedChain
+	if failed := w.mu.unheldAt; failed.Position.Compare(saved) > 0 { // that of a snapshot, or of the beginning
+		return failed.Position, failed.Chain, true
+	}
 	return saved, chain, saved.Compare(w.mu.held) > 0 && (w.mu.held.IsZero() || chain != w.mu.heldChain)
+}
+
+func (w *worker) holdsLog() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return !w.mu.held.IsZero()
 }
 
 func (w *worker) updateHead(ctx context.Context) {
@@ -113,12 +122,13 @@ func (w *worker) hold(ctx context.Context, p event.Position, chain event.Chain) 
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err != nil {
+		w.mu.unheldAt = changefeed.Reached{Position: p, Chain: chain}
 		if w.mu.unheld++; w.mu.unheld == unheldFor {
 			w.log.Warn("the log can't be told what to keep for a changefeed; it may be truncated before the sink has it", "after", p.String(), "tries", unheldFor, "err", err)
 		}
 		return
 	}
-	w.mu.unheld = 0
+	w.mu.unheld, w.mu.unheldAt = 0, changefeed.Reached{}
 	if back {
 		w.mu.back = false
 	}

@@ -95,7 +95,7 @@ func TestCompactedArchiveSnapshot(t *testing.T) {
 		if w.source.taken() != 1 || w.sink.count(0, "begin") != 1 || w.sink.count(0, "rows") != 3 || w.sink.count(0, "end") != 1 {
 			t.Fatalf("%d snapshots: %+v", w.source.taken(), w.sink.records(0))
 		}
-		if saved := w.wantState(0, changefeed.Normal, ""); saved.Figures.Snapshots != 1 {
+		if saved := w.wantState(0, changefeed.Warning, changefeed.CodeGap); saved.Figures.Snapshots != 1 {
 			t.Fatalf("figures: %+v", saved.Figures)
 		}
 		p.stop()
@@ -122,7 +122,7 @@ func TestCompactedSnapshot(t *testing.T) {
 	})
 }
 
-// The warning is shown until the snapshot is complete.
+// The warning is shown until the snapshot is complete, and the gap after that.
 func TestCompactedIsTold(t *testing.T) {
 	in(t, 1, func(w *world) {
 		w.loseTheLog()
@@ -139,7 +139,7 @@ func TestCompactedIsTold(t *testing.T) {
 		}
 		w.sink.set(func() { w.sink.delay = time.Millisecond })
 		after(3 * time.Minute)
-		w.wantState(0, changefeed.Normal, "")
+		w.wantState(0, changefeed.Warning, changefeed.CodeGap)
 		p.stop()
 	})
 }

@@ -20,6 +20,18 @@ const (
 // Standing returns the state of a partition as the registry shows it, for processes that don't run
 // it.
 func Standing(f *changefeed.Feed, partition uint32, now time.Time) (changefeed.State, *changefeed.Trouble) {
+	state, trouble := savedStanding(f, partition, now)
+	gap := f.Spec.OpenGap(new(f.Progress[partition]))
+	switch {
+	case gap != nil && state == changefeed.Normal: // a new owner hasn't saved anything yet
+		return changefeed.Warning, gap.Trouble(&f.Spec)
+	case gap == nil && state == changefeed.Warning && trouble != nil && trouble.Code == changefeed.CodeGap:
+		return changefeed.Normal, nil // it was just accepted
+	}
+	return state, trouble
+}
+
+func savedStanding(f *changefeed.Feed, partition uint32, now time.Time) (changefeed.State, *changefeed.Trouble) {
 	p, begun := f.Progress[partition]
 	owner, owned := f.Owners[partition]
 	switch {

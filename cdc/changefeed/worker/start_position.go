@@ -110,7 +110,7 @@ func startBegin(spec *changefeed.Spec, partition uint32, p *changefeed.Progress)
 	if p.Began == "" {
 		return startFrom(spec, partition)
 	}
-	s := startAfter(reachedOf(p), true)
+	s := startAfter(reachedOf(p), p.Position.IsZero() || !p.Chain.IsZero())
 	if s.began = p.Began; p.Position.IsZero() {
 		s.at.From = "earliest"
 	}

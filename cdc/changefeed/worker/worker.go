@@ -38,6 +38,7 @@ type worker struct {
 
 	meter changefeed.Meter
 	track track
+	pace  pace
 	live  atomic.Pointer[changefeed.Progress] // the progress as of the keeper's last round
 	// broker says that the sink is a changefeed.BrokerSink.
 	broker atomic.Bool
@@ -71,6 +72,8 @@ type worker struct {
 		// asked to keep everything. Each has its chain.
 		saved, held           event.Position
 		savedChain, heldChain event.Chain
+		// unheldAt is a position whose hold has failed; zero if the last one succeeded.
+		unheldAt changefeed.Reached
 		// stored is the whole progress that was saved last.
 		stored changefeed.Progress
 		// snapshotAfter is where the writer was when it began the snapshot of Progress.InSnapshot; nil
@@ -110,7 +113,7 @@ func newWorker(ctx context.Context, o *Options, s *sinks, spec *changefeed.Spec,
 	w.reading, w.stopReading = context.WithCancelCause(w.work)
 	p := claim.Progress()
 	w.mu.progress = changefeed.Progress{Position: p.Position, Chain: p.Chain, History: p.History, Time: p.Time, Store: p.Store, Forced: p.Forced, Snapshot: p.Snapshot, Began: p.Began}
-	w.mu.progress.InSnapshot, w.mu.progress.Leftovers = p.InSnapshot, p.Leftovers
+	w.mu.progress.InSnapshot, w.mu.progress.Leftovers, w.mu.progress.Gap = p.InSnapshot, p.Leftovers, p.Gap
 	w.mu.stored = p
 	// until the sink is reached, the lag counts from the last owner's checkpoint
 	w.track.restart(p.Position, cmp.Or(p.Time, spec.Created))

@@ -106,6 +106,8 @@ type Spec struct {
 	PlainKeys      bool                   `protobuf:"varint,22,opt,name=plain_keys,json=plainKeys,proto3" json:"plain_keys,omitempty"`
 	Handover       bool                   `protobuf:"varint,23,opt,name=handover,proto3" json:"handover,omitempty"`
 	Takeover       *Takeover              `protobuf:"bytes,24,opt,name=takeover,proto3" json:"takeover,omitempty"`
+	OnGap          string                 `protobuf:"bytes,25,opt,name=on_gap,json=onGap,proto3" json:"on_gap,omitempty"` // snapshot or fail; empty: snapshot
+	GapsAccepted   int64                  `protobuf:"varint,26,opt,name=gaps_accepted,json=gapsAccepted,proto3" json:"gaps_accepted,omitempty"`
 	AllDatabases   bool                   `protobuf:"varint,40,opt,name=all_databases,json=allDatabases,proto3" json:"all_databases,omitempty"` // the cluster keeps a child changefeed for each further database
 	Parent         string                 `protobuf:"bytes,41,opt,name=parent,proto3" json:"parent,omitempty"`                                  // set by the server: the changefeed that this one is a child of
 	unknownFields  protoimpl.UnknownFields
@@ -308,6 +310,20 @@ func (x *Spec) GetTakeover() *Takeover {
 		return x.Takeover
 	}
 	return nil
+}
+
+func (x *Spec) GetOnGap() string {
+	if x != nil {
+		return x.OnGap
+	}
+	return ""
+}
+
+func (x *Spec) GetGapsAccepted() int64 {
+	if x != nil {
+		return x.GapsAccepted
+	}
+	return 0
 }
 
 func (x *Spec) GetAllDatabases() bool {
@@ -674,6 +690,7 @@ type Progress struct {
 	Updated       int64                  `protobuf:"varint,10,opt,name=updated,proto3" json:"updated,omitempty"`
 	Figures       *Figures               `protobuf:"bytes,11,opt,name=figures,proto3" json:"figures,omitempty"`
 	History       uint64                 `protobuf:"fixed64,12,opt,name=history,proto3" json:"history,omitempty"` // of position; zero: unknown
+	Gap           *Gap                   `protobuf:"bytes,13,opt,name=gap,proto3" json:"gap,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -792,6 +809,106 @@ func (x *Progress) GetHistory() uint64 {
 	return 0
 }
 
+func (x *Progress) GetGap() *Gap {
+	if x != nil {
+		return x.Gap
+	}
+	return nil
+}
+
+// Gap is changefeed.Gap.
+type Gap struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	After         *Position              `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
+	From          int64                  `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"`
+	Through       *Position              `protobuf:"bytes,3,opt,name=through,proto3" json:"through,omitempty"`
+	Until         int64                  `protobuf:"varint,4,opt,name=until,proto3" json:"until,omitempty"`
+	Count         uint32                 `protobuf:"varint,5,opt,name=count,proto3" json:"count,omitempty"`
+	LastAfter     *Position              `protobuf:"bytes,6,opt,name=last_after,json=lastAfter,proto3" json:"last_after,omitempty"`
+	Found         int64                  `protobuf:"varint,7,opt,name=found,proto3" json:"found,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Gap) Reset() {
+	*x = Gap{}
+	mi := &file_changefeeds_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Gap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Gap) ProtoMessage() {}
+
+func (x *Gap) ProtoReflect() protoreflect.Message {
+	mi := &file_changefeeds_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Gap.ProtoReflect.Descriptor instead.
+func (*Gap) Descriptor() ([]byte, []int) {
+	return file_changefeeds_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Gap) GetAfter() *Position {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+func (x *Gap) GetFrom() int64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *Gap) GetThrough() *Position {
+	if x != nil {
+		return x.Through
+	}
+	return nil
+}
+
+func (x *Gap) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
+func (x *Gap) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *Gap) GetLastAfter() *Position {
+	if x != nil {
+		return x.LastAfter
+	}
+	return nil
+}
+
+func (x *Gap) GetFound() int64 {
+	if x != nil {
+		return x.Found
+	}
+	return 0
+}
+
 type Trouble struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Stage         string                 `protobuf:"bytes,1,opt,name=stage,proto3" json:"stage,omitempty"`
@@ -805,7 +922,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_changefeeds_proto_msgTypes[8]
+	mi := &file_changefeeds_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -817,7 +934,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[8]
+	mi := &file_changefeeds_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -830,7 +947,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{8}
+	return file_changefeeds_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Trouble) GetStage() string {
@@ -893,7 +1010,7 @@ type Figures struct {
 
 func (x *Figures) Reset() {
 	*x = Figures{}
-	mi := &file_changefeeds_proto_msgTypes[9]
+	mi := &file_changefeeds_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -905,7 +1022,7 @@ func (x *Figures) String() string {
 func (*Figures) ProtoMessage() {}
 
 func (x *Figures) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[9]
+	mi := &file_changefeeds_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -918,7 +1035,7 @@ func (x *Figures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figures.ProtoReflect.Descriptor instead.
 func (*Figures) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{9}
+	return file_changefeeds_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Figures) GetLagEntries() uint64 {
@@ -1049,7 +1166,7 @@ type CreateRequest struct {
 
 func (x *CreateRequest) Reset() {
 	*x = CreateRequest{}
-	mi := &file_changefeeds_proto_msgTypes[10]
+	mi := &file_changefeeds_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1061,7 +1178,7 @@ func (x *CreateRequest) String() string {
 func (*CreateRequest) ProtoMessage() {}
 
 func (x *CreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[10]
+	mi := &file_changefeeds_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1074,7 +1191,7 @@ func (x *CreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateRequest.ProtoReflect.Descriptor instead.
 func (*CreateRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{10}
+	return file_changefeeds_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CreateRequest) GetSpec() *Spec {
@@ -1105,15 +1222,17 @@ type UpdateRequest struct {
 	// Resume it can't stop halfway. Nodes that don't know the field answer not-paused.
 	Restart bool `protobuf:"varint,13,opt,name=restart,proto3" json:"restart,omitempty"`
 	// Databases that it adds begin with their first write. Nodes that don't know the field ignore it.
-	AllDatabases  *bool `protobuf:"varint,40,opt,name=all_databases,json=allDatabases,proto3,oneof" json:"all_databases,omitempty"`
-	Handover      *bool `protobuf:"varint,14,opt,name=handover,proto3,oneof" json:"handover,omitempty"` // nodes that don't know the field ignore it
+	AllDatabases  *bool   `protobuf:"varint,40,opt,name=all_databases,json=allDatabases,proto3,oneof" json:"all_databases,omitempty"`
+	Handover      *bool   `protobuf:"varint,14,opt,name=handover,proto3,oneof" json:"handover,omitempty"`                       // nodes that don't know the field ignore it
+	OnGap         *string `protobuf:"bytes,15,opt,name=on_gap,json=onGap,proto3,oneof" json:"on_gap,omitempty"`                 // likewise
+	GapsAccepted  int64   `protobuf:"varint,16,opt,name=gaps_accepted,json=gapsAccepted,proto3" json:"gaps_accepted,omitempty"` // likewise; accepts the gaps that were found up to this time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UpdateRequest) Reset() {
 	*x = UpdateRequest{}
-	mi := &file_changefeeds_proto_msgTypes[11]
+	mi := &file_changefeeds_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1125,7 +1244,7 @@ func (x *UpdateRequest) String() string {
 func (*UpdateRequest) ProtoMessage() {}
 
 func (x *UpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[11]
+	mi := &file_changefeeds_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1138,7 +1257,7 @@ func (x *UpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRequest.ProtoReflect.Descriptor instead.
 func (*UpdateRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{11}
+	return file_changefeeds_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UpdateRequest) GetId() string {
@@ -1246,6 +1365,20 @@ func (x *UpdateRequest) GetHandover() bool {
 	return false
 }
 
+func (x *UpdateRequest) GetOnGap() string {
+	if x != nil && x.OnGap != nil {
+		return *x.OnGap
+	}
+	return ""
+}
+
+func (x *UpdateRequest) GetGapsAccepted() int64 {
+	if x != nil {
+		return x.GapsAccepted
+	}
+	return 0
+}
+
 type PauseRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1256,7 +1389,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_changefeeds_proto_msgTypes[12]
+	mi := &file_changefeeds_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1268,7 +1401,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[12]
+	mi := &file_changefeeds_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1281,7 +1414,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{12}
+	return file_changefeeds_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PauseRequest) GetId() string {
@@ -1308,7 +1441,7 @@ type ResumeRequest struct {
 
 func (x *ResumeRequest) Reset() {
 	*x = ResumeRequest{}
-	mi := &file_changefeeds_proto_msgTypes[13]
+	mi := &file_changefeeds_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1320,7 +1453,7 @@ func (x *ResumeRequest) String() string {
 func (*ResumeRequest) ProtoMessage() {}
 
 func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[13]
+	mi := &file_changefeeds_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1333,7 +1466,7 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{13}
+	return file_changefeeds_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ResumeRequest) GetId() string {
@@ -1359,7 +1492,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_changefeeds_proto_msgTypes[14]
+	mi := &file_changefeeds_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1371,7 +1504,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[14]
+	mi := &file_changefeeds_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1384,7 +1517,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{14}
+	return file_changefeeds_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RemoveRequest) GetId() string {
@@ -1402,7 +1535,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_changefeeds_proto_msgTypes[15]
+	mi := &file_changefeeds_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1414,7 +1547,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[15]
+	mi := &file_changefeeds_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1427,7 +1560,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{15}
+	return file_changefeeds_proto_rawDescGZIP(), []int{16}
 }
 
 type ListRequest struct {
@@ -1439,7 +1572,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_changefeeds_proto_msgTypes[16]
+	mi := &file_changefeeds_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1451,7 +1584,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[16]
+	mi := &file_changefeeds_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1464,7 +1597,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{16}
+	return file_changefeeds_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListRequest) GetNamespace() string {
@@ -1483,7 +1616,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_changefeeds_proto_msgTypes[17]
+	mi := &file_changefeeds_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1495,7 +1628,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[17]
+	mi := &file_changefeeds_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1508,7 +1641,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{17}
+	return file_changefeeds_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListResponse) GetChangefeeds() []*Changefeed {
@@ -1527,7 +1660,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_changefeeds_proto_msgTypes[18]
+	mi := &file_changefeeds_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1539,7 +1672,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[18]
+	mi := &file_changefeeds_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1552,7 +1685,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{18}
+	return file_changefeeds_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GetRequest) GetId() string {
@@ -1577,7 +1710,7 @@ type SetCheckpointRequest struct {
 
 func (x *SetCheckpointRequest) Reset() {
 	*x = SetCheckpointRequest{}
-	mi := &file_changefeeds_proto_msgTypes[19]
+	mi := &file_changefeeds_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1589,7 +1722,7 @@ func (x *SetCheckpointRequest) String() string {
 func (*SetCheckpointRequest) ProtoMessage() {}
 
 func (x *SetCheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[19]
+	mi := &file_changefeeds_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1602,7 +1735,7 @@ func (x *SetCheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCheckpointRequest.ProtoReflect.Descriptor instead.
 func (*SetCheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{19}
+	return file_changefeeds_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SetCheckpointRequest) GetId() string {
@@ -1640,7 +1773,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\x11changefeeds.proto\x12\x13zankv.changefeed.v1\"4\n" +
 	"\bPosition\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\x92\x06\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\xce\x06\n" +
 	"\x04Spec\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x19\n" +
@@ -1669,7 +1802,9 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\n" +
 	"plain_keys\x18\x16 \x01(\bR\tplainKeys\x12\x1a\n" +
 	"\bhandover\x18\x17 \x01(\bR\bhandover\x129\n" +
-	"\btakeover\x18\x18 \x01(\v2\x1d.zankv.changefeed.v1.TakeoverR\btakeover\x12#\n" +
+	"\btakeover\x18\x18 \x01(\v2\x1d.zankv.changefeed.v1.TakeoverR\btakeover\x12\x15\n" +
+	"\x06on_gap\x18\x19 \x01(\tR\x05onGap\x12#\n" +
+	"\rgaps_accepted\x18\x1a \x01(\x03R\fgapsAccepted\x12#\n" +
 	"\rall_databases\x18( \x01(\bR\fallDatabases\x12\x16\n" +
 	"\x06parent\x18) \x01(\tR\x06parent\"\xb2\x01\n" +
 	"\bTakeover\x12\x18\n" +
@@ -1703,7 +1838,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\bprogress\x18\x02 \x01(\v2\x1d.zankv.changefeed.v1.ProgressR\bprogress\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\x12\x1f\n" +
 	"\vowner_epoch\x18\x04 \x01(\x04R\n" +
-	"ownerEpoch\"\x8d\x03\n" +
+	"ownerEpoch\"\xb9\x03\n" +
 	"\bProgress\x129\n" +
 	"\bposition\x18\x01 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\bposition\x12\x14\n" +
 	"\x05chain\x18\x02 \x01(\fR\x05chain\x12\x12\n" +
@@ -1719,7 +1854,17 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\aupdated\x18\n" +
 	" \x01(\x03R\aupdated\x126\n" +
 	"\afigures\x18\v \x01(\v2\x1c.zankv.changefeed.v1.FiguresR\afigures\x12\x18\n" +
-	"\ahistory\x18\f \x01(\x06R\ahistory\"y\n" +
+	"\ahistory\x18\f \x01(\x06R\ahistory\x12*\n" +
+	"\x03gap\x18\r \x01(\v2\x18.zankv.changefeed.v1.GapR\x03gap\"\x87\x02\n" +
+	"\x03Gap\x123\n" +
+	"\x05after\x18\x01 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\x05after\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\x03R\x04from\x127\n" +
+	"\athrough\x18\x03 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\athrough\x12\x14\n" +
+	"\x05until\x18\x04 \x01(\x03R\x05until\x12\x14\n" +
+	"\x05count\x18\x05 \x01(\rR\x05count\x12<\n" +
+	"\n" +
+	"last_after\x18\x06 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\tlastAfter\x12\x14\n" +
+	"\x05found\x18\a \x01(\x03R\x05found\"y\n" +
 	"\aTrouble\x12\x14\n" +
 	"\x05stage\x18\x01 \x01(\tR\x05stage\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x16\n" +
@@ -1749,7 +1894,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\x0eheadroom_bytes\x18\x10 \x01(\x03R\rheadroomBytes\x12,\n" +
 	"\x12round_trip_seconds\x18\x11 \x01(\x01R\x10roundTripSeconds\">\n" +
 	"\rCreateRequest\x12-\n" +
-	"\x04spec\x18\x01 \x01(\v2\x19.zankv.changefeed.v1.SpecR\x04spec\"\xfc\x04\n" +
+	"\x04spec\x18\x01 \x01(\v2\x19.zankv.changefeed.v1.SpecR\x04spec\"\xc8\x05\n" +
 	"\rUpdateRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\bsink_uri\x18\x02 \x01(\tH\x00R\asinkUri\x88\x01\x01\x12\x17\n" +
@@ -1769,7 +1914,9 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\arestart\x18\r \x01(\bR\arestart\x12(\n" +
 	"\rall_databases\x18( \x01(\bH\tR\fallDatabases\x88\x01\x01\x12\x1f\n" +
 	"\bhandover\x18\x0e \x01(\bH\n" +
-	"R\bhandover\x88\x01\x01B\v\n" +
+	"R\bhandover\x88\x01\x01\x12\x1a\n" +
+	"\x06on_gap\x18\x0f \x01(\tH\vR\x05onGap\x88\x01\x01\x12#\n" +
+	"\rgaps_accepted\x18\x10 \x01(\x03R\fgapsAcceptedB\v\n" +
 	"\t_sink_uriB\a\n" +
 	"\x05_fromB\x05\n" +
 	"\x03_toB\t\n" +
@@ -1783,7 +1930,8 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\x10_bandwidth_bytesB\t\n" +
 	"\a_runnerB\x10\n" +
 	"\x0e_all_databasesB\v\n" +
-	"\t_handover\">\n" +
+	"\t_handoverB\t\n" +
+	"\a_on_gap\">\n" +
 	"\fPauseRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -1833,7 +1981,7 @@ func file_changefeeds_proto_rawDescGZIP() []byte {
 	return file_changefeeds_proto_rawDescData
 }
 
-var file_changefeeds_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_changefeeds_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_changefeeds_proto_goTypes = []any{
 	(*Position)(nil),             // 0: zankv.changefeed.v1.Position
 	(*Spec)(nil),                 // 1: zankv.changefeed.v1.Spec
@@ -1843,55 +1991,60 @@ var file_changefeeds_proto_goTypes = []any{
 	(*Changefeed)(nil),           // 5: zankv.changefeed.v1.Changefeed
 	(*Partition)(nil),            // 6: zankv.changefeed.v1.Partition
 	(*Progress)(nil),             // 7: zankv.changefeed.v1.Progress
-	(*Trouble)(nil),              // 8: zankv.changefeed.v1.Trouble
-	(*Figures)(nil),              // 9: zankv.changefeed.v1.Figures
-	(*CreateRequest)(nil),        // 10: zankv.changefeed.v1.CreateRequest
-	(*UpdateRequest)(nil),        // 11: zankv.changefeed.v1.UpdateRequest
-	(*PauseRequest)(nil),         // 12: zankv.changefeed.v1.PauseRequest
-	(*ResumeRequest)(nil),        // 13: zankv.changefeed.v1.ResumeRequest
-	(*RemoveRequest)(nil),        // 14: zankv.changefeed.v1.RemoveRequest
-	(*RemoveResponse)(nil),       // 15: zankv.changefeed.v1.RemoveResponse
-	(*ListRequest)(nil),          // 16: zankv.changefeed.v1.ListRequest
-	(*ListResponse)(nil),         // 17: zankv.changefeed.v1.ListResponse
-	(*GetRequest)(nil),           // 18: zankv.changefeed.v1.GetRequest
-	(*SetCheckpointRequest)(nil), // 19: zankv.changefeed.v1.SetCheckpointRequest
-	nil,                          // 20: zankv.changefeed.v1.Takeover.AfterEntry
+	(*Gap)(nil),                  // 8: zankv.changefeed.v1.Gap
+	(*Trouble)(nil),              // 9: zankv.changefeed.v1.Trouble
+	(*Figures)(nil),              // 10: zankv.changefeed.v1.Figures
+	(*CreateRequest)(nil),        // 11: zankv.changefeed.v1.CreateRequest
+	(*UpdateRequest)(nil),        // 12: zankv.changefeed.v1.UpdateRequest
+	(*PauseRequest)(nil),         // 13: zankv.changefeed.v1.PauseRequest
+	(*ResumeRequest)(nil),        // 14: zankv.changefeed.v1.ResumeRequest
+	(*RemoveRequest)(nil),        // 15: zankv.changefeed.v1.RemoveRequest
+	(*RemoveResponse)(nil),       // 16: zankv.changefeed.v1.RemoveResponse
+	(*ListRequest)(nil),          // 17: zankv.changefeed.v1.ListRequest
+	(*ListResponse)(nil),         // 18: zankv.changefeed.v1.ListResponse
+	(*GetRequest)(nil),           // 19: zankv.changefeed.v1.GetRequest
+	(*SetCheckpointRequest)(nil), // 20: zankv.changefeed.v1.SetCheckpointRequest
+	nil,                          // 21: zankv.changefeed.v1.Takeover.AfterEntry
 }
 var file_changefeeds_proto_depIdxs = []int32{
 	4,  // 0: zankv.changefeed.v1.Spec.filter:type_name -> zankv.changefeed.v1.Filter
 	3,  // 1: zankv.changefeed.v1.Spec.masks:type_name -> zankv.changefeed.v1.Mask
 	2,  // 2: zankv.changefeed.v1.Spec.takeover:type_name -> zankv.changefeed.v1.Takeover
-	20, // 3: zankv.changefeed.v1.Takeover.after:type_name -> zankv.changefeed.v1.Takeover.AfterEntry
+	21, // 3: zankv.changefeed.v1.Takeover.after:type_name -> zankv.changefeed.v1.Takeover.AfterEntry
 	1,  // 4: zankv.changefeed.v1.Changefeed.spec:type_name -> zankv.changefeed.v1.Spec
 	6,  // 5: zankv.changefeed.v1.Changefeed.begun:type_name -> zankv.changefeed.v1.Partition
 	7,  // 6: zankv.changefeed.v1.Partition.progress:type_name -> zankv.changefeed.v1.Progress
 	0,  // 7: zankv.changefeed.v1.Progress.position:type_name -> zankv.changefeed.v1.Position
-	8,  // 8: zankv.changefeed.v1.Progress.trouble:type_name -> zankv.changefeed.v1.Trouble
-	9,  // 9: zankv.changefeed.v1.Progress.figures:type_name -> zankv.changefeed.v1.Figures
-	1,  // 10: zankv.changefeed.v1.CreateRequest.spec:type_name -> zankv.changefeed.v1.Spec
-	4,  // 11: zankv.changefeed.v1.UpdateRequest.filter:type_name -> zankv.changefeed.v1.Filter
-	5,  // 12: zankv.changefeed.v1.ListResponse.changefeeds:type_name -> zankv.changefeed.v1.Changefeed
-	10, // 13: zankv.changefeed.v1.Changefeeds.Create:input_type -> zankv.changefeed.v1.CreateRequest
-	11, // 14: zankv.changefeed.v1.Changefeeds.Update:input_type -> zankv.changefeed.v1.UpdateRequest
-	12, // 15: zankv.changefeed.v1.Changefeeds.Pause:input_type -> zankv.changefeed.v1.PauseRequest
-	13, // 16: zankv.changefeed.v1.Changefeeds.Resume:input_type -> zankv.changefeed.v1.ResumeRequest
-	14, // 17: zankv.changefeed.v1.Changefeeds.Remove:input_type -> zankv.changefeed.v1.RemoveRequest
-	16, // 18: zankv.changefeed.v1.Changefeeds.List:input_type -> zankv.changefeed.v1.ListRequest
-	18, // 19: zankv.changefeed.v1.Changefeeds.Get:input_type -> zankv.changefeed.v1.GetRequest
-	19, // 20: zankv.changefeed.v1.Changefeeds.SetCheckpoint:input_type -> zankv.changefeed.v1.SetCheckpointRequest
-	5,  // 21: zankv.changefeed.v1.Changefeeds.Create:output_type -> zankv.changefeed.v1.Changefeed
-	5,  // 22: zankv.changefeed.v1.Changefeeds.Update:output_type -> zankv.changefeed.v1.Changefeed
-	5,  // 23: zankv.changefeed.v1.Changefeeds.Pause:output_type -> zankv.changefeed.v1.Changefeed
-	5,  // 24: zankv.changefeed.v1.Changefeeds.Resume:output_type -> zankv.changefeed.v1.Changefeed
-	15, // 25: zankv.changefeed.v1.Changefeeds.Remove:output_type -> zankv.changefeed.v1.RemoveResponse
-	17, // 26: zankv.changefeed.v1.Changefeeds.List:output_type -> zankv.changefeed.v1.ListResponse
-	5,  // 27: zankv.changefeed.v1.Changefeeds.Get:output_type -> zankv.changefeed.v1.Changefeed
-	5,  // 28: zankv.changefeed.v1.Changefeeds.SetCheckpoint:output_type -> zankv.changefeed.v1.Changefeed
-	21, // [21:29] is the sub-list for method output_type
-	13, // [13:21] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	9,  // 8: zankv.changefeed.v1.Progress.trouble:type_name -> zankv.changefeed.v1.Trouble
+	10, // 9: zankv.changefeed.v1.Progress.figures:type_name -> zankv.changefeed.v1.Figures
+	8,  // 10: zankv.changefeed.v1.Progress.gap:type_name -> zankv.changefeed.v1.Gap
+	0,  // 11: zankv.changefeed.v1.Gap.after:type_name -> zankv.changefeed.v1.Position
+	0,  // 12: zankv.changefeed.v1.Gap.through:type_name -> zankv.changefeed.v1.Position
+	0,  // 13: zankv.changefeed.v1.Gap.last_after:type_name -> zankv.changefeed.v1.Position
+	1,  // 14: zankv.changefeed.v1.CreateRequest.spec:type_name -> zankv.changefeed.v1.Spec
+	4,  // 15: zankv.changefeed.v1.UpdateRequest.filter:type_name -> zankv.changefeed.v1.Filter
+	5,  // 16: zankv.changefeed.v1.ListResponse.changefeeds:type_name -> zankv.changefeed.v1.Changefeed
+	11, // 17: zankv.changefeed.v1.Changefeeds.Create:input_type -> zankv.changefeed.v1.CreateRequest
+	12, // 18: zankv.changefeed.v1.Changefeeds.Update:input_type -> zankv.changefeed.v1.UpdateRequest
+	13, // 19: zankv.changefeed.v1.Changefeeds.Pause:input_type -> zankv.changefeed.v1.PauseRequest
+	14, // 20: zankv.changefeed.v1.Changefeeds.Resume:input_type -> zankv.changefeed.v1.ResumeRequest
+	15, // 21: zankv.changefeed.v1.Changefeeds.Remove:input_type -> zankv.changefeed.v1.RemoveRequest
+	17, // 22: zankv.changefeed.v1.Changefeeds.List:input_type -> zankv.changefeed.v1.ListRequest
+	19, // 23: zankv.changefeed.v1.Changefeeds.Get:input_type -> zankv.changefeed.v1.GetRequest
+	20, // 24: zankv.changefeed.v1.Changefeeds.SetCheckpoint:input_type -> zankv.changefeed.v1.SetCheckpointRequest
+	5,  // 25: zankv.changefeed.v1.Changefeeds.Create:output_type -> zankv.changefeed.v1.Changefeed
+	5,  // 26: zankv.changefeed.v1.Changefeeds.Update:output_type -> zankv.changefeed.v1.Changefeed
+	5,  // 27: zankv.changefeed.v1.Changefeeds.Pause:output_type -> zankv.changefeed.v1.Changefeed
+	5,  // 28: zankv.changefeed.v1.Changefeeds.Resume:output_type -> zankv.changefeed.v1.Changefeed
+	16, // 29: zankv.changefeed.v1.Changefeeds.Remove:output_type -> zankv.changefeed.v1.RemoveResponse
+	18, // 30: zankv.changefeed.v1.Changefeeds.List:output_type -> zankv.changefeed.v1.ListResponse
+	5,  // 31: zankv.changefeed.v1.Changefeeds.Get:output_type -> zankv.changefeed.v1.Changefeed
+	5,  // 32: zankv.changefeed.v1.Changefeeds.SetCheckpoint:output_type -> zankv.changefeed.v1.Changefeed
+	25, // [25:33] is the sub-list for method output_type
+	17, // [17:25] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_changefeeds_proto_init() }
@@ -1899,14 +2052,14 @@ func file_changefeeds_proto_init() {
 	if File_changefeeds_proto != nil {
 		return
 	}
-	file_changefeeds_proto_msgTypes[11].OneofWrappers = []any{}
+	file_changefeeds_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_changefeeds_proto_rawDesc), len(file_changefeeds_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,97 @@
+package worker
+
+import (
+	"time"
+
+	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/event"
+)
+
+// A gap is saved before the snapshot that replaces it begins. The next owner continues at the sink's end, and
+// wouldn't see it again. A saved *changefeed.Gap is never changed, only replaced.
+
+// beginGap records that the changes after the attempt's position are gone. It returns an error if the
+// changefeed has to stop for that.
+func (a *attempt) beginGap() error {
+	w := a.w
+	if a.joinsLate() {
+		return nil
+	}
+	if w.spec.OnGap == changefeed.GapFail { // the events before the gap can't be read again
+		if err := a.flush(); err != nil {
+			return err
+		}
+		if err := a.wait(a.read, w.track.lastEvent()); err != nil {
+			return err
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	p := &w.mu.progress
+	p.Gap = gapAfter(w.spec, p, a.at.After)
+	if w.spec.OnGap != changefeed.GapFail || w.spec.OpenGap(p) == nil {
+		return nil
+	}
+	t := p.Gap.Trouble(w.spec)
+	return &changefeed.Error{Stage: t.Stage, Code: t.Code, Final: true, What: t.Reason, Action: t.Action}
+}
+
+// gapAfter returns a partition's record of gaps, given that the changes after a position are gone.
+func gapAfter(spec *changefeed.Spec, p *changefeed.Progress, after event.Position) *changefeed.Gap {
+	gap := changefeed.Gap{After: after, From: p.Time, Count: 1, Found: foundNow(spec)}
+	switch was, open := p.Gap, spec.OpenGap(p) != nil; {
+	case was == nil:
+	case after.Compare(was.LastAfter) <= 0 && (open || was.Until == 0): // the same gap; the sink may end earlier
+		gap = *was
+	case open:
+		gap.After, gap.From, gap.Count = was.After, was.From, was.Count+1
+	}
+	if gap.LastAfter = after; after.Compare(gap.After) < 0 {
+		gap.After, gap.From = after, p.Time
+	}
+	return &gap
+}
+
+// foundNow returns the time for a new gap. Even with a slow clock, no earlier acceptance covers it.
+func foundNow(spec *changefeed.Spec) int64 { return max(time.Now().UnixNano(), spec.GapsAccepted+1) }
+
+// joinsLate reports whether a database's first writes had left the log before its changefeed was created. The
+// hold from that creation is still good then.
+func (a *attempt) joinsLate() bool {
+	spec := a.w.spec
+	if spec.Parent == "" || a.at.From != changefeed.FromFirstWrite {
+		return false
+	}
+	head, err := a.w.o.Source.Head(a.read, spec.Namespace, a.w.partition)
+	_, lost := head.Lost[spec.Consumer()]
+	return err == nil && !lost
+}
+
+// saveGapEnd records the snapshot that follows a gap, if the attempt stands at one, and waits for the save.
+func (a *attempt) saveGapEnd(base *changefeed.Base) error {
+	w := a.w
+	was := w.checkpoint().Gap
+	if was == nil || was.LastAfter != a.at.After {
+		return nil
+	}
+	gap := *was
+	if gap.Until != 0 && gap.Through != base.Stamp.Position { // a snapshot broke off, so the gap has grown
+		gap.Found = foundNow(w.spec)
+	}
+	gap.Through, gap.Until = base.Stamp.Position, base.Time
+	w.mu.Lock()
+	w.mu.progress.Gap = &gap
+	w.mu.Unlock()
+	w.wake()
+	return w.awaitSaved(a.read, func(p *changefeed.Progress) bool { return p.Gap == &gap || w.mu.progress.Gap != &gap })
+}
+
+// gapFilled forgets a gap at which the changefeed had stopped, because the changes after that position have
+// turned up in an archive or on a replica.
+func (w *worker) gapFilled(after event.Position) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if g := w.mu.progress.Gap; g != nil && g.Until == 0 && g.After == after {
+		w.mu.progress.Gap = nil
+	}
+}
