@@ -32,15 +32,26 @@ func connectionsFor(files uint64, nodes int) connections {
 	return connections{redis: max(min(share/2, mostClients), 1), other: max(share/8, 1)}
 }
 
-func (o *Options) connections() connections {
+func (o *Options) fileLimit() uint64 {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		o.Logger.Warn("the limit of file descriptors isn't known", "error", err)
 		limit.Cur = 1024
 	}
-	c := connectionsFor(limit.Cur, o.NodesInProcess)
+	return limit.Cur
+}
+
+// logFiles returns the number of files that the log may keep open: half of the reserve.
+func (o *Options) logFiles() int64 {
+	return int64(min(o.fileLimit(), 1<<30)) / int64(max(o.NodesInProcess, 1)) / 8
+}
+
+func (o *Options) connections() connections {
+	limit := o.fileLimit()
+	c := connectionsFor(limit, o.NodesInProcess)
 	if c.redis < mostClients {
-		o.Logger.Info("there are few file descriptors: raise the limit (ulimit -n) to serve more clients", "limit", limit.Cur, "maxclients", c.redis)
+		o.Logger.Info("there are few file descriptors: raise the limit (ulimit -n) to serve more clients",
+			"limit", limit, "maxclients", c.redis)
 	}
 	return c
 }

@@ -24,7 +24,8 @@ func TestConsumersOverHTTP(t *testing.T) {
 		at := event.Position{Term: state.LastEvent.Term, Index: state.LastEvent.Index - 4}
 		must(t, r.SetConsumer(ctx, "sync-a&b-to-b", at))
 		figures := `"id": "sync-a\\u0026b-to-b",\s+"position": "` + at.String() + `",\s+"lag_entries": 4,\s+"lag_bytes": \d+,\s+"lag_seconds": \d+,\s+` +
-			`"headroom_bytes": \d+,\s+"headroom_seconds": \d+,\s+"headroom_disk_bytes": \d+,\s+"lost": false\s+}\s+]`
+			`"headroom_bytes": \d+,\s+"headroom_seconds": \d+,\s+"headroom_disk_bytes": \d+,\s+"lost": false,\s+` +
+			`"seconds_left": \d+\s+}\s+]`
 		for path, before := range map[string]string{
 			"/stats":                   `"cdc_consumers": \[\s+{\s+`,
 			"/logsync/stats?cluster=b": `"log_consumers": \[\s+{\s+"name": "default-0",\s+"is_leader": true,\s+`,

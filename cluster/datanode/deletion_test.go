@@ -214,7 +214,7 @@ func TestPurgedNamespaceInABackup(t *testing.T) {
 func TestSettingsOfARunningNamespace(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
-		c := startCluster(t, 2, 1, 2, 0)
+		c := startTuned(t, 2, 1, 2, 0, func(o *Options) { o.Retention.MaxBytes = 256 << 20 })
 		_, err := c.store.Update(t.Context(), "default", func(ns *meta.Namespace) error {
 			ns.OptimizedFsync, ns.RetainBytes = true, 1<<40
 			return nil

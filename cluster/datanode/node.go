@@ -71,6 +71,7 @@ type Node struct {
 	keeper     *lifecycle.Keeper
 	growth     *growth.Service
 	reclaimer  *disk.Reclaimer
+	logKeeper  *disk.LogKeeper
 	handover   *handover.Mover
 	health     *monitor.Health
 	stats      monitor.Stats

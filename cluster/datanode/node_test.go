@@ -16,7 +16,6 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
@@ -221,7 +220,7 @@ func checkConsumerStats(t *testing.T, n *testNode, want event.Position) int {
 	}
 	must(t, json.Unmarshal([]byte(get(t, n, "/stats?leader_only=false")), &reply))
 	p := reply.Stats.Partitions
-	if len(p) != 1 || len(p[0].Consumers) != 1 || !strings.Contains(string(p[0].Consumers[0]), `"position": "`+want.String()+`"`) || p[0].Log.LimitBytes != 256<<20 || p[0].Log.LimitSeconds != 72*3600 {
+	if len(p) != 1 || len(p[0].Consumers) != 1 || !strings.Contains(string(p[0].Consumers[0]), `"position": "`+want.String()+`"`) || p[0].Log.LimitBytes != 1<<30 || p[0].Log.LimitSeconds != 72*3600 {
 		t.Errorf("node %d: /stats %+v", n.id, p)
 	}
 	metrics := get(t, n, "/metrics")
@@ -235,12 +234,12 @@ func checkConsumerStats(t *testing.T, n *testNode, want event.Position) int {
 
 const (
 	// pinBytes is how far a partition may be behind the log's head.
-	pinBytes = disk.PinSegments * segmentBytes
+	pinBytes = 2 * segmentBytes
 	// quietBytes is enough log to make a quiet partition's old segments count as pinned.
 	quietBytes = pinBytes + segmentBytes
 )
 
-// TestQuietPartitionIsMoved checks that the log of a quiet partition is moved to the head, so that
+// TestQuietPartitionIsMoved checks that the log of a quiet partition is moved to a side file, so that
 // it holds no old segments. Its consumers keep their positions, at the log's end or before it.
 func TestQuietPartitionIsMoved(t *testing.T) {
 	t.Parallel()
@@ -260,7 +259,7 @@ func TestQuietPartitionIsMoved(t *testing.T) {
 		if pins := n.log.Pinning(); len(pins) == 0 || pins[0].Behind < pinBytes {
 			t.Fatalf("nothing is behind: %+v", pins)
 		}
-		must(t, n.reclaimer.Unpin())
+		time.Sleep(time.Minute)
 		writeElsewhere(t, n, segmentBytes/64)
 		if pins := n.log.Pinning(); len(pins) > 0 && pins[0].Behind >= pinBytes {
 			t.Errorf("%+v: the partition still holds old segments, of %d", pins, before)
@@ -282,15 +281,14 @@ func TestQuietPartitionIsMoved(t *testing.T) {
 	})
 }
 
-// TestLargeQuietPartitionIsMoved checks a quiet partition with more entries than can be moved. It
-// must not hold old segments until the disk cap takes them. Entries that are old enough are
-// dropped, the rest is moved, and the consumer continues where it was.
+// TestLargeQuietPartitionIsMoved checks a quiet partition that fills half a segment. It
+// must not hold old segments until the disk cap takes them, and the consumer continues where it was.
 func TestLargeQuietPartitionIsMoved(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
 		const segment = 8 << 20 // the partition's entries fit into one
 		c := startTuned(t, 1, 1, 1, 0, func(o *Options) {
-			o.LogSegmentBytes, o.LogDiskBytes = segment, disk.FarShare*disk.PinSegments*segment
+			o.LogSegmentBytes, o.LogDiskBytes = segment, 8*segment
 			o.Retention.Age = time.Nanosecond
 		})
 		client := c.client()
@@ -301,13 +299,11 @@ func TestLargeQuietPartitionIsMoved(t *testing.T) {
 		r := n.table.Lookup("default").Replicas[0].Load()
 		state, _ := r.State()
 		must(t, r.SetConsumer(ctx, "head", state.LastEvent))
-		writeElsewhere(t, n, (disk.PinSegments+1)*segment)
+		writeElsewhere(t, n, 6*segment)
 		testkit.Await(t, "the old segments to be freed", func() error {
-			if pins := n.log.Pinning(); len(pins) == 0 || pins[0].Behind < disk.PinSegments*segment {
+			if pins := n.log.Pinning(); len(pins) == 0 || pins[0].Behind < 2*segment {
 				return nil
 			}
-			must(t, n.reclaimer.Unpin())
-			writeElsewhere(t, n, 1) // a truncation is written with the next entry
 			return fmt.Errorf("%+v, %+v", n.log.Pinning(), r.LogStats())
 		})
 		h, err := r.Holding()

@@ -106,6 +106,7 @@ func (n *Node) openRaft() (err error) {
 	n.space = disk.OpenSpace(disk.SpaceOptions{
 		DataDir: o.DataDir, Log: n.log, Logger: o.Logger, DiskSpace: o.DiskSpace,
 		DiskReserveBytes: o.DiskReserveBytes, LogDiskBytes: o.LogDiskBytes, LogSegmentBytes: o.LogSegmentBytes,
+		LogFiles: o.logFiles(), LogIndexBytes: o.Memory.LogIndex, NodesInProcess: o.NodesInProcess,
 	})
 	n.transport = n.newTransport()
 	n.raft = multiraft.New(multiraft.Options{
@@ -224,10 +225,8 @@ func (n *Node) openReplicas() (err error) {
 	n.large = partition.NewLargeWrites(o.Guard)
 	n.cache.LimitRankings(o.Memory.Rankings)
 	n.builds.Work = n.admin.Work
-	n.reclaimer = &disk.Reclaimer{
-		Table: n.table, Log: n.log, Space: n.space,
-		Repairs: n.keeper.Rebuilds, RangeDeleted: n.admin.Optimizer.RangeDeleted,
-	}
+	n.reclaimer = &disk.Reclaimer{Table: n.table, Space: n.space, RangeDeleted: n.admin.Optimizer.RangeDeleted}
+	n.logKeeper = &disk.LogKeeper{Table: n.table, Log: n.log, Space: n.space, Repairs: n.keeper.Rebuilds}
 	n.handover = &handover.Mover{
 		ID: n.id, Meta: n.known, Table: n.table, Raft: n.raft, Logger: o.Logger,
 		Differs: n.admin.Scrubs.Scrubber.Differs, HandOver: o.HandOver, LeaderReturn: o.LeaderReturn,

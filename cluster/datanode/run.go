@@ -65,7 +65,7 @@ func (n *Node) loops() []func(context.Context) error {
 		n.known.Run, n.known.Correct, n.known.CorrectTLS,
 		func(ctx context.Context) error { return n.known.Announcer.Run(ctx, n.known, n.opts.Logger) },
 		n.gate.Run, n.auth.Rules.Watch,
-		n.space.Run, n.latency.Probe, n.reclaimer.KeepLog, n.reclaimer.ReclaimLog, n.reclaimer.ReclaimStores,
+		n.space.Run, n.latency.Probe, n.logKeeper.Run, n.reclaimer.ReclaimStores,
 		n.feeds.RunChangefeeds, n.feeds.KeepChildFeeds, n.roles.Inherit, n.roles.Switches.Run,
 		n.clusters.Run, n.primary.Run, n.growth.Run,
 		n.admin.Scrubs.Run, func(ctx context.Context) error { n.admin.Optimizer.Run(ctx); return nil },

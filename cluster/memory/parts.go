@@ -68,7 +68,7 @@ var rules = []rule{
 		share: 8, least: 32 * mib, usual: 256 * mib, grows: true},
 	{size: func(p *Parts) *int64 { return &p.Rankings }, share: 4, least: 2 * mib, usual: 128 * mib},
 	{size: func(p *Parts) *int64 { return &p.LogCache }, share: 2, least: 2 * mib, usual: 64 * mib},
-	{size: func(p *Parts) *int64 { return &p.LogIndex }, share: 1, least: 2 * mib, usual: 32 * mib},
+	{size: func(p *Parts) *int64 { return &p.LogIndex }, share: 1, least: 2 * mib, usual: 32 * mib, grows: true},
 	{size: func(p *Parts) *int64 { return &p.Clients }, share: 24, least: 32 * mib, usual: 512 * mib, grows: true},
 	{size: func(p *Parts) *int64 { return &p.Searches }, share: 8, least: 64 * mib, usual: 128 * mib},
 	{size: func(p *Parts) *int64 { return &p.Changefeeds }, key: "changefeed_memory_bytes",

@@ -50,6 +50,9 @@ func (g *Group) entriesToSend(lo, hi, maxSize uint64) ([]raftpb.Entry, error) {
 	if g.sending == everyone || g.nextOf(g.sending) != lo {
 		return nil, nil
 	}
+	if keeper, ok := g.cfg.Machine.(LogKeeper); ok && keeper.PrefersSnapshot(lo-1) {
+		return nil, raft.ErrCompacted
+	}
 	w, a := g.arrearsOf(g.sending)
 	if lo <= a.last { // raft repeats from lo on, so the entries sent since then were lost
 		g.freeWindow(g.sending)
@@ -64,6 +67,9 @@ func (g *Group) entriesToSend(lo, hi, maxSize uint64) ([]raftpb.Entry, error) {
 		return nil, nil
 	}
 	entries, err := g.log.Entries(lo, hi, min(maxSize, uint64(room)))
+	if err != nil && g.log.Stats().DamagedIndex >= lo { // a snapshot replaces the damaged entries
+		return nil, raft.ErrCompacted
+	}
 	for i := range entries {
 		n := int64(entries[i].Size())
 		a.bytes, w.bytes = a.bytes+n, w.bytes+n
@@ -92,6 +98,9 @@ func (g *Group) arrearsOf(replica uint64) (*window, *catchUpShare) {
 
 // acknowledged handles a follower's answer to entries.
 func (g *Group) acknowledged(m *raftpb.Message) {
+	if keeper, ok := g.cfg.Machine.(LogKeeper); ok && !m.Reject {
+		keeper.Acknowledged(m.From, m.Index)
+	}
 	if a := g.arrears[m.From]; a != nil && !m.Reject && m.Index >= a.last {
 		g.freeWindow(m.From)
 	}

@@ -67,3 +67,11 @@ type StateMachine interface {
 	// Installed reports that the log was reset to the installed snapshot.
 	Installed()
 }
+
+// LogKeeper is a StateMachine that truncates its log with regard to followers.
+type LogKeeper interface {
+	// Acknowledged reports that a follower has the entries up to index.
+	Acknowledged(follower, index uint64)
+	// PrefersSnapshot reports whether a snapshot is quicker than the entries after index.
+	PrefersSnapshot(index uint64) bool
+}

@@ -1,6 +1,7 @@
 package nodeapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"time"
 
@@ -31,6 +32,8 @@ type Stats struct {
 type Disk struct {
 	Free uint64 `json:"free"`
 	Size uint64 `json:"size"`
+	// Reclaimable is the space that the log gives up when the stores need it.
+	Reclaimable uint64 `json:"reclaimable,omitempty"`
 }
 
 // Sections holds the statistics of a node's parts. Each part defines its untyped section itself.
@@ -116,5 +119,23 @@ type SenderStats struct {
 // whole seconds, without the history.
 func ConsumerJSON(c event.Consumer, members ...any) json.RawMessage {
 	c.Lag, c.Headroom, c.History = c.Lag.Truncate(time.Second), c.Headroom.Truncate(time.Second), 0
+	c.TimeLeft = c.TimeLeft.Truncate(time.Second)
 	return c.JSON(members...)
+}
+
+// HeldFor returns the ID, Lost and TimeLeft of each consumer.
+func (p *PartitionStats) HeldFor() (all []event.Consumer) {
+	for _, raw := range p.Consumers {
+		var c struct {
+			ID       string   `json:"id"`
+			Lost     bool     `json:"lost"`
+			Headroom float64  `json:"headroom_seconds"`
+			Left     *float64 `json:"seconds_left"` // earlier releases lack it
+		}
+		if json.Unmarshal(raw, &c) == nil {
+			left := time.Duration(*cmp.Or(c.Left, &c.Headroom)) * time.Second
+			all = append(all, event.Consumer{ID: c.ID, Lost: c.Lost, TimeLeft: left})
+		}
+	}
+	return all
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/partition/logshare"
 )
 
 var (
@@ -182,9 +183,12 @@ func (r *Replica) Holding() (Holding, error) {
 	h := Holding{
 		First: stats.First, Oldest: base, OldestTime: stats.Oldest, Bytes: stats.Bytes, LimitBytes: uint64(t.MaxBytes), LimitAge: t.ConsumerAge,
 	}
+	share := r.Holds().share.Load()
+	if t.MaxBytes == 0 {
+		h.LimitBytes = uint64(r.log.MaxDiskBytes())
+	}
 	for _, c := range all {
 		c.History, c.Lost = state.History, c.Position.Index < base.Index
-		c.HeadroomBytes, c.Headroom = t.MaxBytes, t.ConsumerAge
 		follows := c.Position
 		if last.Index <= c.Position.Index { // no events follow
 			follows.Index = stats.Last
@@ -192,18 +196,32 @@ func (r *Replica) Holding() (Holding, error) {
 			c.LagEntries = last.Index - c.Position.Index
 		}
 		tail := r.log.Tail(follows.Index)
-		c.LagBytes, c.HeadroomDisk = tail.Bytes, tail.DiskLeft
-		c.HeadroomBytes -= int64(tail.Bytes)
-		if !tail.Oldest.IsZero() {
+		if c.LagBytes = tail.Bytes; !tail.Oldest.IsZero() {
 			c.Lag = max(now.Sub(tail.Oldest), 0)
-			c.Headroom -= c.Lag
 		}
-		if c.Lost {
-			c.HeadroomBytes, c.Headroom, c.HeadroomDisk = 0, 0, min(c.HeadroomDisk, 0)
-		}
+		setHeadroom(&c, &t, share, tail.DiskLeft)
 		h.Consumers = append(h.Consumers, c)
 	}
 	return h, nil
+}
+
+// setHeadroom works out from a consumer's lag how far it is from each limit. share may be nil.
+func setHeadroom(c *event.Consumer, t *Retention, share *logshare.Share, diskLeft int64) {
+	if c.Lost {
+		c.HeadroomDisk = min(diskLeft, 0)
+		return
+	}
+	c.HeadroomDisk, c.Headroom = diskLeft, t.ConsumerAge-c.Lag
+	c.TimeLeft = max(c.Headroom, 0)
+	rate := 0.0
+	if share != nil {
+		bytes, left := share.Left(int64(c.LagBytes), diskLeft)
+		c.HeadroomDisk, c.TimeLeft, rate = bytes, min(c.TimeLeft, left), share.Rate()
+	}
+	if c.HeadroomBytes = c.HeadroomDisk; t.MaxBytes > 0 {
+		c.HeadroomBytes = t.MaxBytes - int64(c.LagBytes)
+		c.TimeLeft = min(c.TimeLeft, logshare.TimeToWrite(c.HeadroomBytes, rate))
+	}
 }
 
 // consumers returns the registered consumers whose rows can be read. The caller holds the state

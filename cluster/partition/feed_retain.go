@@ -7,7 +7,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/partition/logshare"
 	"github.com/zankv/zankv/wal"
 )
 
@@ -15,11 +15,10 @@ import (
 // after the store has it durably. The node's disk cap overrides it.
 type Retention struct {
 	Age time.Duration // keeps younger entries (default 24 h)
-	// Bytes is the size of the newest entries that are kept whatever their age (default 64 MiB). A
-	// quiet partition may keep less: see Release.
+	// Bytes is the size of the newest entries that are kept whatever their age (default 64 MiB).
 	Bytes int64
-	// MaxBytes is the most that is kept, even for registered consumers (default 256 MiB, at least
-	// Bytes).
+	// MaxBytes is the most that is kept, even for registered consumers, but at least Bytes. 0 means
+	// no limit.
 	MaxBytes int64
 	// ConsumerAge is the maximum age of an entry that is kept only because a registered consumer
 	// hasn't read it (default 72 h). So a consumer that is gone, but was never removed, doesn't
@@ -30,14 +29,17 @@ type Retention struct {
 func (t *Retention) setDefaults() {
 	t.Age = cmp.Or(t.Age, 24*time.Hour)
 	t.Bytes = cmp.Or(t.Bytes, 64<<20)
-	t.MaxBytes = cmp.Or(t.MaxBytes, 256<<20)
-	t.MaxBytes = max(t.MaxBytes, t.Bytes)
+	if t.MaxBytes > 0 {
+		t.MaxBytes = max(t.MaxBytes, t.Bytes)
+	}
 	t.ConsumerAge = cmp.Or(t.ConsumerAge, 72*time.Hour)
 }
 
 const (
 	// retainEvery is the interval between truncations.
 	retainEvery = 5 * time.Second
+	// commitPatience is how long the cap waits for uncommitted entries before the partition loses its share.
+	commitPatience = 10 * time.Second
 	// flushBytes is the size of applied, unflushed entries that makes a flush due. A restart
 	// replays about as much.
 	flushBytes = 48 << 20
@@ -53,47 +55,119 @@ type retainer struct {
 	applier   *applier
 	snapshots *snapshots
 
+	holds      LogHolds
 	lastRetain time.Time
-	holders    struct { // the registered consumers, as they were at an applied index
-		at  uint64
-		all []event.Consumer
-	}
-	farBehind bool // entries that are kept for their size lie far behind the log's head
+	// lastUnblocked is the last time at which the cap didn't wait for uncommitted entries.
+	lastUnblocked time.Time
 }
 
 // retain truncates entries that nobody needs, and flushes the store when the log waits for that.
 func (rt *retainer) retain(now time.Time) error {
+	rt.log.Settle(rt.applier.flushed.Load())
 	stats := rt.log.Stats()
-	capMark, err := rt.markFrom(stats.CapIndex)
-	if err != nil {
-		return fmt.Errorf("partition %s: chain mark from %d: %w", rt.name, stats.CapIndex, err)
+	// The log waits for the entries up to this index to be dropped or moved.
+	inTheWay := max(stats.CapIndex, stats.MoveIndex, stats.DamagedIndex)
+	if err := rt.flushFor(inTheWay); err != nil {
+		return err
 	}
-	capWaits := stats.CapIndex > 0 && capMark == 0 && !rt.applier.flushing.Load()
-	if capWaits {
-		rt.applier.apply.Mark()
-		if err := rt.applier.write(); err != nil {
-			return fmt.Errorf("partition %s: %w", rt.name, err)
-		}
+	if stats.CapIndex <= rt.group.Reported() || rt.lastUnblocked.IsZero() {
+		rt.lastUnblocked = now
 	}
-	if rt.applier.unflushed > flushBytes || rt.applier.compaction.flushDue || capWaits {
-		rt.applier.flushSoon()
-	}
-	if now.Sub(rt.lastRetain) < retainEvery && capMark == 0 {
+	if now.Sub(rt.lastRetain) < retainEvery && inTheWay == 0 {
 		return nil
 	}
-	rt.lastRetain, stats.CapIndex = now, max(stats.CapIndex, capMark)
-	index, err := rt.retainIndex(now, stats)
-	if err != nil || index < stats.First {
-		return err
-	}
-	held, err := rt.heldPositions()
+	rt.lastRetain = now
+	demand, err := rt.holds.update(now, stats.Bytes, stats.Appended)
 	if err != nil {
 		return err
 	}
-	if err := rt.truncate(index); err != nil || len(held) == 0 {
+	state := wal.RetainState{
+		Now: now, Applied: min(rt.applier.store.State().Applied.Index, rt.group.Reported()),
+		Flushed: rt.applier.flushed.Load(), Stats: stats, Outline: rt.log.Outline(outlinePoints),
+	}
+	for _, h := range demand.Holds {
+		state.Positions = append(state.Positions, h.Index)
+	}
+	if err := rt.trim(state); err != nil {
+		return fmt.Errorf("partition %s: retention: %w", rt.name, err)
+	}
+	rt.holds.snapshotBelow.Store(rt.snapshotBelow(state))
+	if len(state.Positions) == 0 || rt.log.FirstIndex() == stats.First {
+		return nil
+	}
+	return rt.tellLost(slices.Min(state.Positions))
+}
+
+// flushFor begins a flush if one is due, or if no flushed chain mark covers index, which may be 0.
+func (rt *retainer) flushFor(index uint64) error {
+	mark, err := rt.markFrom(index)
+	waits := err == nil && index > 0 && mark == 0 && !rt.applier.flushing.Load()
+	if waits {
+		rt.applier.apply.Mark()
+		err = rt.applier.write()
+	}
+	if err != nil {
+		return fmt.Errorf("partition %s: chain mark from %d: %w", rt.name, index, err)
+	}
+	if rt.applier.unflushed > flushBytes || rt.applier.compaction.flushDue || waits {
+		rt.applier.flushSoon()
+	}
+	return nil
+}
+
+// trim drops the entries that the limits don't keep, and lets the others move out of old segments.
+func (rt *retainer) trim(s wal.RetainState) error {
+	stats, share := s.Stats, rt.holds.share.Load()
+	capMark, capErr := rt.markFrom(stats.CapIndex)
+	moveMark, moveErr := rt.markFrom(stats.MoveIndex)
+	damageMark, err := rt.markFrom(stats.DamagedIndex)
+	if err := cmp.Or(capErr, moveErr, err); err != nil {
 		return err
 	}
-	return rt.tellLost(slices.Min(held))
+	s.Stats.CapIndex = min(max(stats.CapIndex, capMark), rt.beyondShare(s, share))
+	t := rt.settings.Load().Retention
+	index := wal.RetainPolicy{
+		Consumers: true, ConsumerAge: t.ConsumerAge, Age: t.Age, Bytes: uint64(t.Bytes), MaxBytes: uint64(t.MaxBytes),
+	}.Index(s)
+	// On a full disk, the follower that gets a snapshot may need another one.
+	pinned := rt.snapshots.pinned()
+	if pinned > 0 && pinned < index && (stats.CapIndex <= pinned || rt.opts.DiskFull() == "") {
+		index, moveMark = pinned, 0
+	}
+	if index = min(max(index, damageMark), s.Applied); index >= stats.First {
+		if err := rt.truncate(index); err != nil {
+			return err
+		}
+	}
+	if share == nil || moveMark < rt.log.FirstIndex() || moveMark > s.Applied {
+		return nil
+	}
+	rt.log.AllowMove(moveMark)
+	return rt.markIfApplied(moveMark)
+}
+
+// beyondShare returns the index up to which the disk cap may drop entries. share may be nil.
+func (rt *retainer) beyondShare(s wal.RetainState, share *logshare.Share) uint64 {
+	switch {
+	case share == nil:
+		return 0
+	case s.Now.Sub(rt.lastUnblocked) > commitPatience:
+		return s.Applied // uncommitted entries can only be rewritten with the whole log, so that has to be short
+	}
+	s.Stats.CapIndex = 0
+	s.Positions = slices.DeleteFunc(slices.Clone(s.Positions), func(index uint64) bool { return index < share.HoldsFrom })
+	return wal.RetainPolicy{Consumers: true, Bytes: uint64(share.Bytes)}.Index(s)
+}
+
+// snapshotBelow returns the index before which a follower is quicker with a snapshot, or 0. A follower
+// keeps its log if somebody holds a position that far back.
+func (rt *retainer) snapshotBelow(s wal.RetainState) uint64 {
+	if s.Stats.Bytes < snapshotLeastBytes {
+		return 0
+	}
+	s.Stats.CapIndex = 0
+	bytes := max(snapshotLeastBytes, snapshotFactor*rt.applier.state.engine.Metrics().DiskBytes)
+	return wal.RetainPolicy{Consumers: true, Bytes: bytes}.Index(s)
 }
 
 // tellLost logs which consumers a truncation has cost their position. furthest is the lowest index
@@ -115,32 +189,11 @@ func (rt *retainer) tellLost(furthest uint64) error {
 	return err
 }
 
-func (rt *retainer) retainIndex(now time.Time, stats wal.GroupStats) (uint64, error) {
-	positions, err := rt.heldPositions()
-	if err != nil {
-		return 0, err
-	}
-	t := rt.settings.Load().Retention
-	if rt.farBehind {
-		t.Bytes, rt.farBehind = min(t.Bytes, wal.MaxRewriteBytes/2), false
-	}
-	policy := wal.RetainPolicy{Consumers: true, ConsumerAge: t.ConsumerAge, Age: t.Age, Bytes: uint64(t.Bytes), MaxBytes: uint64(t.MaxBytes)}
-	index := policy.Index(wal.RetainState{
-		Now: now, Applied: rt.applier.store.State().Applied.Index, Flushed: rt.applier.flushed.Load(),
-		Positions: positions, Stats: stats, Outline: rt.log.Outline(outlinePoints),
-	})
-	// On a full disk, the follower that gets a snapshot may need another one.
-	if pinned := rt.snapshots.pinned(); pinned > 0 && (stats.CapIndex <= pinned || rt.opts.DiskFull() == "") {
-		index = min(index, pinned)
-	}
-	return min(index, rt.group.Reported()), nil
-}
-
 // A truncation ends at a chain mark. The last one before the cap's index would leave some entries in the
 // segments that have to go, and one entry keeps a whole segment. So the cap truncates to the next mark.
 
 // markFrom returns the index of the first chain mark at or after index that is flushed, or 0. If there is
-// none and the store is flushed, it returns the applied index, which truncate marks.
+// none and the store is flushed, it returns the applied index, which the caller marks.
 func (rt *retainer) markFrom(index uint64) (found uint64, err error) {
 	flushed := rt.applier.flushed.Load()
 	if index == 0 || flushed < index {
@@ -160,49 +213,33 @@ func (rt *retainer) markFrom(index uint64) (found uint64, err error) {
 	return found, err
 }
 
-// heldPositions returns the indexes that consumers hold. A consumer that has lost its position
-// holds none: it has to read a snapshot, and continues from another position. Otherwise a consumer
-// that nobody removed would make every partition keep the maximum for ever.
-func (rt *retainer) heldPositions() (positions []uint64, err error) {
-	if applied := rt.applier.store.State().Applied.Index; rt.holders.at != applied { // only entries change the consumers
-		if rt.holders.all, err = rt.applier.consumers(); err != nil {
-			return nil, err
-		}
-		rt.holders.at = applied
+// markIfApplied makes a chain mark at index if that is the applied one.
+func (rt *retainer) markIfApplied(index uint64) error {
+	if index != rt.applier.store.State().Applied.Index {
+		return nil
 	}
-	if len(rt.holders.all) == 0 {
-		return nil, nil
-	}
-	base, err := rt.applier.logBase()
-	for i := range rt.holders.all {
-		if p := rt.holders.all[i].Position; p.Index >= base.Index {
-			positions = append(positions, p.Index)
-		}
-	}
-	return positions, err
+	rt.applier.apply.Mark()
+	return rt.applier.write()
 }
 
 // truncate removes entries up to the last chain mark at or before index, because readers of the
 // feed have to start at a mark.
 func (rt *retainer) truncate(index uint64) error {
-	if index == rt.applier.store.State().Applied.Index {
-		rt.applier.apply.Mark()
-		if err := rt.applier.write(); err != nil {
-			return fmt.Errorf("partition %s: %w", rt.name, err)
-		}
+	if err := rt.markIfApplied(index); err != nil {
+		return err
 	}
 	mark, ok, err := rt.applier.store.MarkAtOrBefore(index)
 	if err != nil {
-		return fmt.Errorf("partition %s: chain mark at or before %d: %w", rt.name, index, err)
+		return fmt.Errorf("chain mark at or before %d: %w", index, err)
 	}
 	if !ok || mark.Index < rt.log.FirstIndex() {
 		return nil
 	}
 	if err := rt.log.Truncate(mark.Index); err != nil {
-		return fmt.Errorf("partition %s: truncate the log to %d: %w", rt.name, mark.Index, err)
+		return fmt.Errorf("truncate the log to %d: %w", mark.Index, err)
 	}
 	if err := rt.applier.apply.TrimMarks(mark.Index); err != nil {
-		return fmt.Errorf("partition %s: %w", rt.name, err)
+		return err
 	}
 	return rt.applier.write()
 }
@@ -231,13 +268,5 @@ func (a *applier) Flush() error {
 	return a.flush()
 }
 
-// Release makes the replica truncate its log soon. It is called after a Flush, for a quiet
-// partition whose entries keep old segments from being freed.
-//
-// With far, those entries lie far behind the log's head. Then entries older than Age go although
-// Bytes would keep them, until the rest is small enough to be moved to the head. Otherwise the log
-// would grow to its cap because of a few entries, and the cap truncates without regard to ages and
-// consumers.
-func (r *Replica) Release(far bool) {
-	r.box.call(func() { r.retainer.lastRetain, r.retainer.farBehind = time.Time{}, far })
-}
+// Flushed returns the index up to which the store has the entries durably.
+func (a *applier) Flushed() uint64 { return a.flushed.Load() }

@@ -2,13 +2,13 @@ package partition
 
 import (
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/wal"
 )
 
 // look makes the replica truncate its log immediately, as far as the limits allow.
@@ -131,53 +131,6 @@ func TestQuietPartitionReleases(t *testing.T) {
 			t.Errorf("get: %q", got)
 		}
 		m.folded() // checks the chain
-	})
-}
-
-// A quiet partition that lies far behind drops entries by age, until the rest can be moved. It
-// keeps younger entries, and those that a consumer holds.
-func TestFarBehindGoesByAge(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		var clock manual
-		c := newCluster(t, 1, func(o *Options) {
-			o.Clock = clock.now
-			o.Retention = Retention{Age: time.Hour, Bytes: 64 << 20}
-		})
-		m := c.leader()
-		big := strings.Repeat("x", 100<<10)
-		var at event.Position
-		for i := range 40 {
-			c.do("set", "k", big)
-			if i == 24 {
-				at = m.applied()
-			}
-		}
-		must(t, m.replica.MoveConsumer(t.Context(), "kafka", at))
-		must(t, m.replica.Flush())
-		first := m.replica.FirstIndex()
-		release := func(what string, far, goes bool) uint64 {
-			t.Helper()
-			before := m.replica.FirstIndex()
-			m.replica.Release(far)
-			m.look()
-			now := m.replica.FirstIndex()
-			if (now > before) != goes {
-				t.Errorf("%s: the log begins with %d, before it was %d", what, now, before)
-			}
-			return now
-		}
-		release("young", true, false)
-		clock.advance(2 * time.Hour)
-		release("not far", false, false)
-		if now := release("a consumer holds it", true, true); now > at.Index+1 || now == first {
-			t.Errorf("the log begins with %d, the consumer is at %s", now, at)
-		}
-		must(t, m.replica.MoveConsumer(t.Context(), "kafka", m.applied()))
-		release("nobody holds it", true, true)
-		if left := m.log.Group(testGroup).Bytes(); left > wal.MaxRewriteBytes || left < 100<<10 {
-			t.Errorf("%d bytes are left, %d can be moved", left, wal.MaxRewriteBytes)
-		}
-		m.startsAtAMark()
 	})
 }
 
@@ -400,5 +353,25 @@ func TestQuietPartitionKeepsAConsumersPlace(t *testing.T) {
 				t.Errorf("node %d, an event later: %+v", m.id, k)
 			}
 		}
+	})
+}
+
+// A follower that is far behind gets a snapshot, although the log has its entries.
+func TestFarFollowerGetsASnapshot(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		leader := c.leader()
+		away := c.members[slices.IndexFunc(c.members, func(m *member) bool { return m != leader })]
+		away.shutdown()
+		for range 20 {
+			c.do("incr", "n")
+		}
+		must(t, leader.replica.do(t.Context(), func() { // as if the entries had many GiB
+			leader.replica.retainer.lastRetain = time.Now().Add(time.Hour)
+			leader.replica.Holds().snapshotBelow.Store(15)
+		}))
+		away.start()
+		testkit.Eventually(t, "the follower", func() bool { return away.replica.Applied() == leader.replica.Applied() })
+		testkit.Eventually(t, "a log that begins at the snapshot", func() bool { return away.replica.FirstIndex() > 20 })
 	})
 }

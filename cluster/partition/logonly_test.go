@@ -58,7 +58,7 @@ func TestLogOnly(t *testing.T) {
 		must(t, leader.replica.Flush())
 		testkit.Eventually(t, "the leader's log goes on after what the replica has", func() bool {
 			ahead.Add(int64(2 * snapshotIdle)) // a snapshot holds the log for a while after its last use
-			leader.replica.Release(true)
+			leader.look()
 			return leader.replica.FirstIndex() > last+1
 		})
 		keeper.start()

@@ -88,7 +88,7 @@ func newReplica(opts Options) *Replica {
 	}
 	r.expirer = expirer{wiring: w, applier: a, flights: f, proposer: p, evaluator: r.evaluator, lead: &r.lead}
 	r.snapshots = snapshots{wiring: w, applier: a}
-	r.retainer = retainer{wiring: w, applier: a, snapshots: &r.snapshots}
+	r.retainer = retainer{wiring: w, applier: a, snapshots: &r.snapshots, holds: LogHolds{wiring: w, applier: a}}
 	return r
 }
 

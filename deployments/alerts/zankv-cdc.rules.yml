@@ -11,7 +11,7 @@ groups:
           severity: critical
         annotations:
           summary: "Changefeed {{ $labels.changefeed }}: {{ $value }} partitions have failed and rest"
-          action: "zankv-cdc changefeed query {{ $labels.changefeed }} names the cause and what to do about it; when that is done: zankv-cdc changefeed resume {{ $labels.changefeed }}. Its position in the log is kept no longer than wal_consumer_seconds and wal_consumer_bytes."
+          action: "zankv-cdc changefeed query {{ $labels.changefeed }} names the cause and what to do about it; when that is done: zankv-cdc changefeed resume {{ $labels.changefeed }}. Its position in the log is kept for the time in zankv_cdc_consumer_left_seconds."
 
       - alert: ZanKVChangefeedPlaceAtRisk
         expr: max by (changefeed, partition) (zankv_changefeed_trouble{code="place-at-risk"}) > 0
@@ -19,7 +19,7 @@ groups:
           severity: critical
         annotations:
           summary: "Changefeed {{ $labels.changefeed }}, partition {{ $labels.partition }}, is about to lose its position in the log"
-          action: "Its sink takes less than is written. Raise wal_consumer_bytes on the data nodes or write less meanwhile, and find what holds it back: zankv-cdc doctor. If the position is lost it continues from an archive, else from a snapshot of the state: consumers get the state, but not every change in between."
+          action: "Its sink takes less than is written. Give the log more space (wal_max_disk_bytes) or write less meanwhile, and find what holds it back: zankv-cdc doctor. If the position is lost it continues from an archive, else from a snapshot of the state: consumers get the state, but not every change in between."
 
       - alert: ZanKVConsumerPlaceAtRisk
         expr: max by (partition, consumer) (zankv_cdc_consumer_lag_bytes > 4 * zankv_cdc_consumer_headroom_bytes) > 0
@@ -28,7 +28,24 @@ groups:
           severity: critical
         annotations:
           summary: "Consumer {{ $labels.consumer }} of partition {{ $labels.partition }} is about to lose its position in the log"
-          action: "A paused changefeed, or another consumer that doesn't read: resume it (zankv-cdc changefeed resume), raise wal_consumer_bytes on the data nodes, or, if nobody needs it any more, take it away: zankv-cdc consumers list, remove."
+          action: "A paused changefeed, or another consumer that doesn't read: resume it (zankv-cdc changefeed resume), give the log more space (wal_max_disk_bytes), or, if nobody needs it any more, take it away: zankv-cdc consumers list, remove."
+
+      - alert: ZanKVConsumerTimeRunsOut
+        expr: min by (partition, consumer) ((zankv_cdc_consumer_left_seconds > 0) < zankv_cdc_consumer_lag_seconds) < 21600
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Consumer {{ $labels.consumer }} of partition {{ $labels.partition }} loses its position in {{ $value | humanizeDuration }} unless it reads"
+          action: "It has used up half of its time, at the present rate of writes. zankv-cdc doctor says what holds it back. Get it running, write less, or give the log more space (wal_max_disk_bytes) or time (wal_consumer_seconds)."
+
+      - alert: ZanKVChangefeedGap
+        expr: max by (changefeed) (zankv_changefeed_gaps) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Changefeed {{ $labels.changefeed }} has lost changes in {{ $value }} partitions"
+          action: "zankv-cdc changefeed query -c {{ $labels.changefeed }} names the positions and times. For an archive, take a backup. Otherwise tell the sink's readers, and run zankv-cdc changefeed accept-gap."
 
       - alert: ZanKVChangefeedPlaceLost
         expr: max by (changefeed, partition) (increase(zankv_changefeed_snapshots_total[15m])) > 0
@@ -36,7 +53,7 @@ groups:
           severity: critical
         annotations:
           summary: "Changefeed {{ $labels.changefeed }}, partition {{ $labels.partition }}, lost its position in the log and continues from a snapshot"
-          action: "The sink is right again when the snapshot ends, but the changes in between aren't in it one by one; the stream says from where to where (snapshot-begin). To have more room: wal_consumer_bytes, wal_consumer_seconds, or a file:// changefeed as archive."
+          action: "The sink is right again when the snapshot ends, but the changes in between aren't in it one by one; the stream says from where to where (snapshot-begin). To have more room: wal_max_disk_bytes, wal_consumer_seconds, or a file:// changefeed as archive."
 
       - alert: ZanKVChangefeedNoOwner
         expr: max by (changefeed) (zankv_changefeed_partitions_unowned) > 0

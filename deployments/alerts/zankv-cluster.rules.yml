@@ -339,6 +339,14 @@ groups:
           summary: "The log of node {{ $labels.node }} drops entries for lack of space"
           action: "Consumers may lose their position. Free space or enlarge the disk, or lower wal_max_disk_bytes."
 
+      - alert: ZanKVLogDamaged
+        expr: max by (node) (zankv_health_finding{code="log-damaged"}) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "An old part of the log of node {{ $labels.node }} is damaged"
+          action: "Check the disk of data_dir (dmesg). The stores aren't affected, and consumers read from other replicas."
+
       - alert: ZanKVDiskFull
         expr: max by (node) (zankv_health_finding{code="disk-full"}) > 0
         labels:

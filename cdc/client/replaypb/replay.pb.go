@@ -2417,6 +2417,7 @@ type SenderPlace struct {
 	Through       []byte                 `protobuf:"bytes,5,opt,name=through,proto3" json:"through,omitempty"`
 	Missing       []*Missing             `protobuf:"bytes,70,rep,name=missing,proto3" json:"missing,omitempty"`
 	NeedsSync     string                 `protobuf:"bytes,71,opt,name=needs_sync,json=needsSync,proto3" json:"needs_sync,omitempty"` // why the sender has to do a full sync; empty if it doesn't
+	CutKey        []byte                 `protobuf:"bytes,72,opt,name=cut_key,json=cutKey,proto3" json:"cut_key,omitempty"`          // a key of which the full sync has brought only a part
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2498,6 +2499,13 @@ func (x *SenderPlace) GetNeedsSync() string {
 		return x.NeedsSync
 	}
 	return ""
+}
+
+func (x *SenderPlace) GetCutKey() []byte {
+	if x != nil {
+		return x.CutKey
+	}
+	return nil
 }
 
 // Missing describes changes that a sender has and the partition lacks. The partition skipped them,
@@ -3276,7 +3284,7 @@ const file_replay_proto_rawDesc = "" +
 	"\tforgotten\x18G \x03(\v2\x17.zankv.replay.v1.OriginR\tforgotten\x1a;\n" +
 	"\rOutcomesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa1\x02\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xba\x02\n" +
 	"\vSenderPlace\x12/\n" +
 	"\x06sender\x18\x01 \x01(\v2\x17.zankv.replay.v1.SenderR\x06sender\x121\n" +
 	"\areached\x18\x02 \x01(\v2\x17.zankv.replay.v1.CursorR\areached\x12\x12\n" +
@@ -3285,7 +3293,8 @@ const file_replay_proto_rawDesc = "" +
 	"\athrough\x18\x05 \x01(\fR\athrough\x122\n" +
 	"\amissing\x18F \x03(\v2\x18.zankv.replay.v1.MissingR\amissing\x12\x1d\n" +
 	"\n" +
-	"needs_sync\x18G \x01(\tR\tneedsSync\"O\n" +
+	"needs_sync\x18G \x01(\tR\tneedsSync\x12\x17\n" +
+	"\acut_key\x18H \x01(\fR\x06cutKey\"O\n" +
 	"\aMissing\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x16\n" +
 	"\x06latest\x18\x02 \x01(\x10R\x06latest\x12\x12\n" +

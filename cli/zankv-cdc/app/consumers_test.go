@@ -20,7 +20,8 @@ const listedReader = `{
       "headroom_bytes": 1048069,
       "headroom_seconds": 259200,
       "headroom_disk_bytes": -1,
-      "lost": false
+      "lost": false,
+      "seconds_left": 259200
     }
   ]
 }

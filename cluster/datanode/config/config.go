@@ -68,7 +68,7 @@ type Config struct {
 	TickMS       int `json:"tick_ms"`
 	ElectionTick int `json:"election_tick"`
 	// WALMaxDiskBytes caps the log's disk space and overrides every retention. 0 means a quarter
-	// of the disk, at most 16 GiB. A lack of free space lowers it.
+	// of the disk. A lack of free space lowers it.
 	WALMaxDiskBytes int64 `json:"wal_max_disk_bytes,omitempty"`
 	// WALRetainSeconds and WALRetainBytes (per partition) are how much of the log is kept for
 	// consumers without a registered position: all entries younger than that, and at least the
@@ -77,10 +77,10 @@ type Config struct {
 	WALRetainSeconds int64 `json:"wal_retain_seconds,omitempty"`
 	WALRetainBytes   int64 `json:"wal_retain_bytes,omitempty"`
 	// WALConsumerSeconds and WALConsumerBytes (per partition) bound how much of the log consumers
-	// with a registered position can hold back: entries up to 259200 seconds (72 h) old, and
-	// 268435456 bytes, by default. wal_max_disk_bytes overrides both.
+	// with a registered position can hold back: by default entries up to 259200 seconds (72 h) old,
+	// of any size. wal_max_disk_bytes overrides both.
 	WALConsumerSeconds int64 `json:"wal_consumer_seconds"`
-	WALConsumerBytes   int64 `json:"wal_consumer_bytes"`
+	WALConsumerBytes   int64 `json:"wal_consumer_bytes,omitempty"`
 	// MemoryBytes bounds the node's memory. 0 means the container's limit, or else the machine's memory.
 	MemoryBytes int64 `json:"memory_bytes,omitempty"`
 	// RowCacheBytes bounds the cache of recently used keys. 0 means a share of MemoryBytes. It takes at
@@ -278,8 +278,8 @@ func Load(file string) (*Config, error) {
 func Default() *Config {
 	return &Config{
 		RedisPort: 12381, HTTPPort: 12380, GRPCPort: 12382, LocalRaftAddr: "http://0.0.0.0:12379", StopSeconds: 30, LeaderReturnSeconds: 10,
-		WALConsumerSeconds: 72 * 3600, WALConsumerBytes: 256 << 20,
-		TickMS: 100, ElectionTick: 10, MaxScanJob: 10, RunChangefeeds: true, CommandLimits: defaultLimits(),
+		WALConsumerSeconds: 72 * 3600,
+		TickMS:             100, ElectionTick: 10, MaxScanJob: 10, RunChangefeeds: true, CommandLimits: defaultLimits(),
 		ReplicationConfig: defaultReplication(), EtcdConfig: defaultEtcd(), SnapshotConfig: defaultSnapshots(),
 		ScrubConfig: defaultScrub(),
 	}

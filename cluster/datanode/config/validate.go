@@ -75,12 +75,12 @@ func (c *Config) Validate() error {
 	between("wal_retain_seconds", c.WALRetainSeconds, 0, most)
 	between("wal_retain_bytes", c.WALRetainBytes, 0, most)
 	between("wal_consumer_seconds", c.WALConsumerSeconds, 60, 10*365*24*3600)
-	between("wal_consumer_bytes", c.WALConsumerBytes, 1<<20, most)
 	unsetOrFrom := func(key string, v, lo int64) {
 		if v != 0 {
 			between(key, v, lo, most)
 		}
 	}
+	unsetOrFrom("wal_consumer_bytes", c.WALConsumerBytes, 1<<20)
 	unsetOrFrom("memory_bytes", c.MemoryBytes, memory.Least)
 	between("row_cache_bytes", c.RowCacheBytes, 0, 256<<30)
 	between("rocksdb_opts.block_cache", c.RocksDB.BlockCache, 0, most)

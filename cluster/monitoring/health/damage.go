@@ -38,7 +38,7 @@ type Damaged struct {
 }
 
 // Low reports whether less than the reserve is free.
-func (d *Disk) Low() bool { return d.Free < d.reserve() }
+func (d *Disk) Low() bool { return d.Free < d.LowBelow() }
 
 func damagedReplicas(p *Picture) (all []Finding) {
 	for _, d := range p.Damaged {

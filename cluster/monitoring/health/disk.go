@@ -7,11 +7,12 @@ import (
 	"github.com/zankv/zankv/cdc/base/bytesize"
 )
 
-// Findings about a disk that hangs, and about a log that the disk has no room for.
+// Findings about a disk that hangs, and about a log that the disk has damaged or has no room for.
 const (
 	DiskHung     Code = "disk-hung"
 	DiskSlow     Code = "disk-slow"
 	RetentionCut Code = "retention-cut"
+	LogDamaged   Code = "log-damaged"
 )
 
 // Pace says how well the data folder's disk answers.
@@ -48,4 +49,17 @@ func retentionCut(p *Picture) []Finding {
 			p.node(p.Node), bytesize.Text(p.LogCutTo)),
 		Action: "free disk space or enlarge the disk, or lower wal_max_disk_bytes. A consumer that lost its " +
 			"position gets an error, and reads a snapshot"}}
+}
+
+// logDamageShown is how long damage to the log is reported.
+const logDamageShown = time.Hour
+
+// logDamage reports damage to old entries of the log.
+func logDamage(p *Picture) []Finding {
+	if p.LogDamaged == "" || p.Now.Sub(p.LogDamagedAt) > logDamageShown {
+		return nil
+	}
+	return []Finding{{Code: LogDamaged, Severity: Warning, Node: p.Node, Since: p.LogDamagedAt,
+		Reason: fmt.Sprintf("%s on %s is damaged: partitions drop their log up to the damage", p.LogDamaged, p.node(p.Node)),
+		Action: "check the disk of data_dir (dmesg). The stores aren't affected, and consumers read from other replicas"}}
 }

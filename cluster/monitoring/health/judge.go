@@ -51,6 +51,7 @@ func conditions(p *Picture) (all []Finding) {
 	all = append(all, p.Disk.conditions(p)...)
 	all = append(all, p.Pace.conditions(p)...)
 	all = append(all, retentionCut(p)...)
+	all = append(all, logDamage(p)...)
 	all = append(all, clientMemory(p)...)
 	all = append(all, certificate(p.Certificate, p.Now, p.Node, p.node(p.Node))...)
 	return append(all, p.Etcd.conditions()...)
@@ -149,6 +150,10 @@ func (f *Follower) condition(r *Replica, p *Picture) (Finding, bool) {
 		return Finding{Code: ReplicaBehind, Severity: Warning, Partition: r.Partition, Node: f.Node, patience: patienceElection,
 			Reason: fmt.Sprintf("the replica of %s on %s takes no writes because its disk is full: it lacks %s", r.Partition, p.node(f.Node), lacks),
 			Action: "free space on that disk or enlarge it. The replica then catches up by itself"}, true
+	case f.Bytes > behindBytes && f.Rates.Never():
+		return Finding{Code: ReplicaBehind, Severity: Warning, Partition: r.Partition, Node: f.Node, patience: patienceBehind,
+			Reason: fmt.Sprintf("the replica of %s on %s lacks %s, and %s", r.Partition, p.node(f.Node), lacks, f.Rates),
+			Action: "give its node a faster disk or network, or write less"}, true
 	case f.Entries > 0 && (f.Bytes > behindBytes || f.Age > behindAfter*p.Election):
 		return Finding{Code: ReplicaBehind, Severity: Warning, Partition: r.Partition, Node: f.Node, patience: patienceBehind,
 			Reason: fmt.Sprintf("the replica of %s on %s is %s behind: it lacks %s", r.Partition, p.node(f.Node), f.Age.Round(time.Second), lacks),
@@ -175,7 +180,7 @@ func (d *Disk) conditions(p *Picture) []Finding {
 	case d.Free < d.Full():
 		f.Code, f.Severity = DiskFull, Critical
 		f.Reason += ": clients can read and delete, but not write"
-	case d.Free < d.reserve():
+	case d.Free < d.LowBelow():
 		f.Code, f.Severity = DiskLow, Warning
 	default:
 		return nil

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/catchup"
 	"github.com/zankv/zankv/cdc/base/secure"
 )
 
@@ -41,6 +42,9 @@ type Picture struct {
 	Pace            Pace
 	// LogCutTo is the log's cap if a lack of space has cost it entries lately, or else 0.
 	LogCutTo uint64
+	// LogDamaged names the last file of the log in which damage was found, at LogDamagedAt.
+	LogDamaged   string
+	LogDamagedAt time.Time
 	// ClientsRefused is when a client last lacked memory.
 	ClientsRefused time.Time
 	// Certificate is nil if the node has none.
@@ -85,6 +89,7 @@ type Follower struct {
 	// Entries and Bytes are what the follower lacks, Age is the age of the oldest missing entry.
 	Entries, Bytes uint64
 	Age            time.Duration
+	Rates          catchup.Rates
 	// DiskFull means that the follower's node has no space for further entries.
 	DiskFull bool
 }
@@ -126,7 +131,8 @@ const (
 	leastFull = 1 << 30
 )
 
-func (d *Disk) reserve() uint64 {
+// LowBelow returns the free space below which the disk is reported as low.
+func (d *Disk) LowBelow() uint64 {
 	if d.Reserve != 0 {
 		return d.Reserve
 	}
@@ -139,5 +145,5 @@ func (d *Disk) Full() uint64 {
 	if d.Reserve != 0 {
 		return d.Reserve / fullShare
 	}
-	return max(d.reserve()/fullShare, min(d.Size/4, leastFull))
+	return max(d.LowBelow()/fullShare, min(d.Size/4, leastFull))
 }

@@ -312,6 +312,12 @@ type keyProgress struct {
 	hasSub bool
 }
 
+// CutKey returns the key of which a full sync has brought only a part, or nothing.
+func CutKey(sync *store.FullSync) []byte {
+	within, _ := parseWithin(sync.Within)
+	return within.key
+}
+
 // bitmapLength is a result of SnapshotMerger.Length.
 type bitmapLength struct {
 	measured uint64

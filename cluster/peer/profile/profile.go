@@ -105,7 +105,7 @@ func isOfFamily(name, home string) bool {
 // portable returns a definition without its secrets, and without what means something only in its cluster.
 func portable(s changefeed.Spec) changefeed.Spec {
 	s.SinkURI, s.Archive = changefeed.ListedURI(s.SinkURI), changefeed.ListedURI(s.Archive)
-	s.MaskKey, s.FromDatabases, s.Created, s.Generation = nil, nil, 0, 0
+	s.MaskKey, s.FromDatabases, s.Created, s.Generation, s.GapsAccepted = nil, nil, 0, 0, 0
 	if t := s.Takeover; t != nil {
 		s.Takeover = &changefeed.Takeover{Founder: t.Founder, Turn: t.Turn}
 	}

@@ -135,6 +135,7 @@ func (s *Server) placesPB(p *intake.ReplicationStatus) *replaypb.PlacesResponse 
 		}
 		if one.Sync != nil {
 			pb.Base, pb.Through = positionPB(firstBase(&one.Sender)), one.Sync.Through
+			pb.CutKey = intake.CutKey(one.Sync)
 		}
 		resp.Senders = append(resp.Senders, pb)
 	}

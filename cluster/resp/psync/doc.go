@@ -5,7 +5,7 @@
 // file in the node's data folder. The file is complete before the client gets its first byte. So a slow
 // client holds no snapshot open, and the numbers of items, which RDB files have in front, can be filled
 // in. After the file, the client gets the changes since the snapshots, as commands. Each event is one
-// transaction.
+// transaction. The subscriptions begin with the snapshots, so the log is kept while the file is made and loaded.
 //
 //	feed snapshots ─▶ RDB file ─▶ "$length" and the file ─▶ client
 //	feed events    ─────────────▶ MULTI … EXEC           ─▶

@@ -18,9 +18,10 @@ import (
 var errAnew = errors.New("the client begins anew: no command expresses this change")
 
 // follow sends the changes of all partitions, also of those that later databases bring, and of the
-// libraries. sent are the libraries in the file.
-func (s *Source) follow(ctx context.Context, l *link, parts []*part, sent library.Set) error {
+// libraries. sent are the libraries in the file. stopReaders ends the waits of the parts' readers.
+func (s *Source) follow(ctx context.Context, l *link, parts []*part, sent library.Set, stopReaders func()) error {
 	group, ctx := errgroup.WithContext(ctx)
+	context.AfterFunc(ctx, stopReaders)
 	followed := map[int]bool{}
 	start := func(parts []*part) {
 		for _, p := range parts {
@@ -65,16 +66,35 @@ func every(ctx context.Context, do func() error) error {
 	}
 }
 
-// changes sends a partition's changes. It always ends with an error.
-func (s *Source) changes(ctx context.Context, l *link, p *part) error {
-	in, err := feed.Open(ctx, feed.Config{
-		Nodes: p.nodes, Namespace: p.namespace, Partition: p.partition, From: p.from, Follow: true,
+// subscribe connects p.changes. From then on, a replica keeps its log for the client.
+func (s *Source) subscribe(ctx context.Context, p *part, from feed.From) (err error) {
+	p.changes, err = feed.Open(ctx, feed.Config{
+		Nodes: p.nodes, Namespace: p.namespace, Partition: p.partition, From: from, Follow: true,
 		Dial: s.dial, Logger: s.logger,
 	})
 	if err != nil {
 		return err
 	}
-	defer in.Close()
+	return p.changes.Connect()
+}
+
+func unsubscribe(parts ...*part) {
+	for _, p := range parts {
+		if p.changes != nil {
+			_ = p.changes.Close()
+		}
+	}
+}
+
+// changes sends a partition's changes. It always ends with an error.
+func (s *Source) changes(ctx context.Context, l *link, p *part) error {
+	if p.changes == nil { // its database is new
+		defer unsubscribe(p)
+		if err := s.subscribe(ctx, p, feed.AfterPosition(event.Position{})); err != nil {
+			return err
+		}
+	}
+	in := p.changes
 	var buf []byte
 	for {
 		item, err := in.Next()

@@ -32,12 +32,13 @@ type part struct {
 	namespace  string   // the database's
 	nodes      []string // those with replicas
 	partitions uint32   // of the namespace
-	from       feed.From
+	// changes reads the events after the snapshot; nil if the file has none of this part.
+	changes *feed.Reader
 }
 
 func (p *part) String() string { return fmt.Sprintf("partition %s-%d", p.namespace, p.partition) }
 
-// parts returns the partitions of some databases. Their changes begin with their first event.
+// parts returns the partitions of some databases.
 func (s *Source) parts(ctx context.Context, namespace string, databases ...int) (all []*part, err error) {
 	for _, number := range databases {
 		name := database.Name(namespace, number)
@@ -48,7 +49,6 @@ func (s *Source) parts(ctx context.Context, namespace string, databases ...int) 
 		for _, p := range partitions {
 			one := &part{
 				partID: partID{number, p.Number}, namespace: name, nodes: p.Replicas, partitions: uint32(len(partitions)),
-				from: feed.AfterPosition(event.Position{}),
 			}
 			if len(p.Replicas) == 0 {
 				return nil, fmt.Errorf("%s has no replica that is alive", one)

@@ -125,7 +125,10 @@ func (s *Source) serve(ctx context.Context, to net.Conn, r resp.Replica) error {
 		_ = to.SetReadDeadline(time.Unix(1, 0))
 		<-ended
 	}()
-	sent, err := s.sendState(ctx, l, parts, file)
+	reading, stopReaders := context.WithCancel(ctx)
+	defer stopReaders()
+	defer unsubscribe(parts...)
+	sent, err := s.sendState(reading, l, parts, file)
 	_ = file.Close() // frees its space
 	release()
 	switch {
@@ -133,7 +136,7 @@ func (s *Source) serve(ctx context.Context, to net.Conn, r resp.Replica) error {
 	case r.StateOnly:
 		<-ctx.Done()
 	default:
-		err = s.follow(ctx, l, parts, sent)
+		err = s.follow(ctx, l, parts, sent, stopReaders)
 		s.remember(r, err, 0)
 	}
 	if err != nil && ctx.Err() == nil {
@@ -182,15 +185,14 @@ func (s *Source) sendState(ctx context.Context, l *link, parts []*part, file *os
 	return sent, l.send(file)
 }
 
-// save writes the file, and notes in each part where its changes follow.
+// save writes the file, and subscribes to the changes after it.
 func (s *Source) save(ctx context.Context, l *link, parts []*part, file *os.File) (sent library.Set, err error) {
 	w := &writer{file: file, out: rdb.NewFile(file).For(l.server), server: l.server, room: s.room}
 	for _, p := range parts {
-		base, err := s.partition(ctx, p, w)
+		base, err := s.partition(ctx, p, w, !l.replica.StateOnly)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", p, err)
 		}
-		p.from = base.After()
 		l.note(func() { l.progress.positions[p.partID] = base.Position })
 	}
 	sent = library.SetOf(w.libraries)
@@ -198,7 +200,7 @@ func (s *Source) save(ctx context.Context, l *link, parts []*part, file *os.File
 	return sent, w.out.Close()
 }
 
-func (s *Source) partition(ctx context.Context, p *part, w *writer) (base feed.SnapshotBase, err error) {
+func (s *Source) partition(ctx context.Context, p *part, w *writer, follow bool) (base feed.SnapshotBase, err error) {
 	least, err := s.end(ctx, p) // the state must have everything that was acknowledged before
 	if err != nil {
 		return base, err
@@ -211,7 +213,11 @@ func (s *Source) partition(ctx context.Context, p *part, w *writer) (base feed.S
 		return base, err
 	}
 	defer in.Close()
-	base = *in.Base()
+	if base = *in.Base(); follow {
+		if err := s.subscribe(ctx, p, base.After()); err != nil {
+			return base, err
+		}
+	}
 	if len(base.Indexes) > 0 {
 		s.logger.Warn("psync: the RDB file leaves out the definitions of indexes",
 			"namespace", p.namespace, "indexes", library.SetOf(base.Indexes).Names())

@@ -12,19 +12,19 @@ import (
 )
 
 // The log's cap follows the disk. It is the configured one, or less if the log would otherwise use the
-// space that writes need. The replicas truncate to it as to any cap (partition's retain.go): never
+// space that writes need. The replicas truncate to it as to any cap (partition's feed_retain.go): never
 // beyond what their stores have durably, and readers behind the cut are told that they lost their place.
 const (
-	// Without a configured cap, the log takes 1/logShare of the disk, at most mostLogBytes.
-	logShare     = 4
-	mostLogBytes = 16 << 30
+	// Without a configured cap, the log takes 1/logShare of the disk, or unknownDiskBytes. It leaves enough
+	// free that the disk isn't reported as low, but may always take 1/crowdedShare of what others leave.
+	logShare, crowdedShare = 4, 8
+	unknownDiskBytes       = 16 << 30
 	// A segment is about 1/segmentShare of the disk, within these bounds. The log has up to spareSegments
 	// files besides its segments, and its cap is at least leastSegments.
 	segmentShare                        = 64
 	leastSegmentBytes, mostSegmentBytes = 1 << 20, 64 << 20
 	spareSegments, leastSegments        = 3, 2
 
-	reclaimEvery = 500 * time.Millisecond
 	// cutShown is how long a cut for lack of space is reported.
 	cutShown = time.Minute
 	// While the disk is full, changed stores are compacted every compactEvery. The rows of a deleted
@@ -44,10 +44,11 @@ func SegmentBytesFor(diskSize uint64) int64 {
 
 // logCap is the log's cap on disk space.
 type logCap struct {
-	bytes atomic.Int64
-	cut   atomic.Pointer[logCut] // the latest one
+	bytes       atomic.Int64
+	reclaimable atomic.Int64
+	cut         atomic.Pointer[logCut] // the latest one
 
-	// rooms has the space for the log at the last looks of Run, which owns it. The largest counts:
+	// rooms has the free space plus that of the log at the last looks of Run, which owns it. The largest counts:
 	// a file that is being removed is neither the log's nor free for a moment.
 	rooms [10]int64
 	looks int
@@ -62,20 +63,33 @@ type logCut struct {
 // next returns the cap after a look at the disk and the log, and whether the free space has lowered it.
 // The log leaves half as much again as writes need.
 func (c *logCap) next(o *SpaceOptions, d *health.Disk, log *wal.Stats) (bytes int64, lowered bool) {
-	wanted := cmp.Or(o.LogDiskBytes, mostLogBytes)
 	if d.Size == 0 {
-		return wanted, false
+		return cmp.Or(o.LogDiskBytes, unknownDiskBytes), false
 	}
-	least := leastSegments * o.LogSegmentBytes
-	if o.LogDiskBytes == 0 {
-		wanted = min(wanted, max(int64(d.Size/logShare), least))
-	}
-	room := log.DiskBytes + log.SpareBytes + int64(d.Free) - int64(d.Full()+d.Full()/2) - spareSegments*o.LogSegmentBytes
-	c.rooms[c.looks%len(c.rooms)] = room
+	c.rooms[c.looks%len(c.rooms)] = log.DiskBytes + log.SpareBytes + int64(d.Free)
 	c.looks++
-	room = max(slices.Max(c.rooms[:]), least)
-	return min(wanted, room), room < wanted
+	room, least := slices.Max(c.rooms[:])-spareSegments*o.LogSegmentBytes, leastSegments*o.LogSegmentBytes
+	wanted := cmp.Or(o.LogDiskBytes, max(defaultCap(o, d, log, room), least))
+	room -= int64(d.Full() + d.Full()/2)
+	return min(wanted, max(room, least)), room < wanted
 }
+
+// defaultCap returns the cap of a log that has so much room on its disk. Each file also takes a descriptor,
+// and memory for each partition with entries in it.
+func defaultCap(o *SpaceOptions, d *health.Disk, log *wal.Stats, room int64) int64 {
+	free := int64(max(d.LowBelow(), 2*d.Full())) / 4 * 5
+	bytes := min(int64(d.Size/logShare)/int64(max(o.NodesInProcess, 1)), max(room-free, room/crowdedShare))
+	if o.LogFiles > 0 {
+		bytes = min(bytes, o.LogFiles*o.LogSegmentBytes)
+	}
+	if most := o.LogIndexBytes / 4 * 3; most > 0 && log.LeastIndexBytes > most/8 { // fewer would predict badly
+		bytes = min(bytes, log.DiskBytes/log.LeastIndexBytes*most)
+	}
+	return bytes
+}
+
+// Reclaimable returns the space that the log gives up if the stores need it.
+func (s *Space) Reclaimable() uint64 { return uint64(s.logCap.reclaimable.Load()) }
 
 // LogCutTo returns the cap if the free space has cut the log lately, or else 0.
 func (s *Space) LogCutTo() uint64 {
@@ -91,6 +105,11 @@ func (s *Space) fitLog(d *health.Disk) {
 	bytes, lowered := s.logCap.next(&s.o, d, &log)
 	s.logCap.bytes.Store(bytes)
 	s.o.Log.SetMaxDiskBytes(bytes)
+	reclaimable := int64(0)
+	if s.o.LogDiskBytes == 0 && d.Size > 0 {
+		reclaimable = log.DiskBytes - max(int64(d.LowBelow())/crowdedShare, leastSegments*s.o.LogSegmentBytes)
+	}
+	s.logCap.reclaimable.Store(max(reclaimable, 0))
 	if !lowered || log.DiskBytes <= bytes {
 		return
 	}

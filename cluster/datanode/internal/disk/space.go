@@ -28,9 +28,12 @@ type SpaceOptions struct {
 	DataDir string
 	Log     *wal.Log
 	Logger  *slog.Logger
+	// LogFiles and LogIndexBytes are the descriptors and the memory for the log; 0 means no limit.
+	LogFiles, LogIndexBytes int64
 	// datanode.Options describes the rest.
 	DiskSpace                                       func(dir string) (free, size uint64)
 	DiskReserveBytes, LogDiskBytes, LogSegmentBytes int64
+	NodesInProcess                                  int
 }
 
 // Space is the state of the data folder's disk, as it decides what may be written.

@@ -73,7 +73,10 @@ var (
 	consumerLeftDisk = metric.Desc("cdc_consumer_headroom_disk_bytes",
 		"Bytes that may be written to the node's log before the consumer's position is lost", "partition", "consumer")
 	consumerLeftTime = metric.Desc("cdc_consumer_headroom_seconds",
-		"Time before the consumer's position is lost", "partition", "consumer")
+		"Time before the consumer's position is lost to wal_consumer_seconds", "partition", "consumer")
+	consumerTimeLeft = metric.Desc("cdc_consumer_left_seconds",
+		"Time before the consumer's position is lost if it reads nothing, at the present rate of writes",
+		"partition", "consumer")
 	consumerLost = metric.Desc("cdc_consumer_lost",
 		"1 if events that the consumer hasn't read are gone from this replica's log", "partition", "consumer")
 )
@@ -101,6 +104,7 @@ func collectConsumers(r *partition.Replica, out metric.Scrape) {
 		out.Gauge(consumerLag, one.Lag.Seconds(), name, one.ID)
 		out.Gauge(consumerLeft, float64(one.HeadroomBytes), name, one.ID)
 		out.Gauge(consumerLeftTime, one.Headroom.Seconds(), name, one.ID)
+		out.Gauge(consumerTimeLeft, one.TimeLeft.Seconds(), name, one.ID)
 		if one.HeadroomDisk >= 0 {
 			out.Gauge(consumerLeftDisk, float64(one.HeadroomDisk), name, one.ID)
 		}

@@ -166,6 +166,9 @@ func (s source) NewLogReader(from uint64) feed.LogReader {
 	return r
 }
 
+// HoldLog implements feed.HoldSource.
+func (s source) HoldLog(reader string, index uint64) feed.Hold { return s.Holds().Add(reader, index) }
+
 // WaitApplied implements feed.Source. It ends the readers of a deleted namespace.
 func (s source) WaitApplied(ctx context.Context, above uint64) (uint64, error) {
 	if ns := s.feeds.o.Table.Lookup(replicas.PartitionID(s.Name()).Namespace); ns != nil && ns.Meta.Deleted() {

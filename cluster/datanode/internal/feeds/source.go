@@ -1,6 +1,7 @@
 package feeds
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -66,7 +67,7 @@ func (s *Source) Open(ctx context.Context, namespace string, number uint32,
 		return nil, err
 	}
 	r := s.feeds.o.Table.Replica(namespace, number)
-	if r == nil {
+	if r == nil || at.After.IsZero() && cmp.Or(at.From, "earliest") == "earliest" && shortened(r) {
 		return s.Far.Open(ctx, namespace, number, at)
 	}
 	local, err := s.feeds.server.Local(namespace, number, from)
@@ -75,6 +76,12 @@ func (s *Source) Open(ctx context.Context, namespace string, number uint32,
 	}
 	now := time.Now()
 	return &nearStream{source: s, replica: r, namespace: namespace, number: number, at: at, local: local, led: now, opened: now}, nil
+}
+
+// shortened reports whether a replica lacks the partition's first event. Another one may then have a longer log.
+func shortened(r *partition.Replica) bool {
+	h, err := r.Holding()
+	return err != nil || !h.Oldest.IsZero()
 }
 
 // Snapshot implements changefeed.Source. Single keys are read from the replica here, if it has
@@ -101,16 +108,12 @@ func (s *Source) Head(ctx context.Context, namespace string, number uint32) (cha
 	if !ok || err != nil {
 		return s.Far.Head(ctx, namespace, number)
 	}
-	head := changefeed.Head{Applied: state.Applied, Oldest: h.Oldest, HeadroomBytes: -1, Headroom: make(map[string]int64, len(h.Consumers)),
-		Held: make(map[string]uint64, len(h.Consumers))}
+	head := changefeed.Head{Applied: state.Applied, Oldest: h.Oldest, HeadroomBytes: -1}
 	head.Last = state.LastEvent
 	if state.Applied.Index >= h.First && h.First > 0 {
 		head.BytesPerEntry = float64(h.Bytes) / float64(state.Applied.Index-h.First+1)
 	}
-	for _, c := range h.Consumers {
-		head.Held[c.ID] = c.LagBytes
-		head.Headroom[c.ID] = changefeed.Headroom(c.HeadroomBytes, c.HeadroomDisk, c.Lost)
-	}
+	head.SetConsumers(h.Consumers)
 	return head, nil
 }
 

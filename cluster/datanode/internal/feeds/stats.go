@@ -20,6 +20,7 @@ import (
 // maximum over the nodes.
 var (
 	feedPartitions = metric.Desc("changefeed_partitions", "Partitions of a changefeed by state, as etcd shows them", "changefeed", "state")
+	feedGaps       = metric.Desc("changefeed_gaps", "Partitions of a changefeed with an open gap", "changefeed")
 	feedUnowned    = metric.Desc("changefeed_partitions_unowned", "Partitions of a changefeed that should run and have no owner", "changefeed")
 )
 
@@ -46,6 +47,7 @@ func (sv *Service) collectChangefeeds(out metric.Scrape) {
 		for _, state := range metrics.States {
 			out.Gauge(feedPartitions, float64(s.states[state]), id, string(state))
 		}
+		out.Gauge(feedGaps, float64(s.gaps), id)
 		out.Gauge(feedUnowned, float64(s.unowned), id)
 	}
 	metrics.Memory(out, sv.budget)
@@ -56,8 +58,8 @@ func (sv *Service) collectChangefeeds(out metric.Scrape) {
 
 // standing summarises a changefeed's state in etcd.
 type standing struct {
-	states  map[changefeed.State]int
-	unowned int
+	states        map[changefeed.State]int
+	unowned, gaps int
 }
 
 func (sv *Service) standings() map[string]standing {
@@ -69,6 +71,9 @@ func (sv *Service) standings() map[string]standing {
 		for number := range f.Spec.Partitions(partitions) {
 			state, trouble := worker.Standing(f, number, now)
 			s.states[state]++
+			if f.Spec.OpenGap(new(f.Progress[number])) != nil {
+				s.gaps++
+			}
 			if trouble != nil && trouble.Code == changefeed.CodeNoOwner {
 				s.unowned++
 			}

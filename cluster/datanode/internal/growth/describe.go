@@ -27,7 +27,7 @@ func (s *Service) describe(w http.ResponseWriter, r *http.Request) {
 		nodeapi.Refuse(w, http.StatusBadRequest, errors.New("want a namespace that the node serves, and its new partitions"))
 		return
 	}
-	g := nodeapi.Growth{Copies: []nodeapi.Copy{}, Room: s.o.Space.Room()}
+	g := nodeapi.Growth{Copies: []nodeapi.Copy{}, Room: s.o.Space.Room() + s.o.Space.Reclaimable()}
 	for _, h := range s.o.held(name) {
 		s.describeReplica(&g, h, uint32(partitions))
 	}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/catchup"
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/datanode/internal/admin"
@@ -75,6 +76,7 @@ type Health struct {
 	storeAt time.Time
 	ends    map[string]uint64
 	caught  map[followerOf]time.Time
+	meters  map[followerOf]catchup.Meter
 }
 
 // checkResult is the result of one check.
@@ -98,7 +100,7 @@ type followerOf struct {
 func NewHealth(o HealthOptions) *Health {
 	m := &Health{o: o, wake: make(chan struct{}, 1)}
 	m.etcd.Store(&health.Etcd{Away: "it hasn't answered since the node started"})
-	m.caught = map[followerOf]time.Time{}
+	m.caught, m.meters = map[followerOf]time.Time{}, map[followerOf]catchup.Meter{}
 	first := &health.Picture{Node: uint64(o.Self.ID), Now: time.Now(), Opening: true}
 	m.last.Store(&checkResult{picture: first, report: m.watch.Judge(first), next: make(chan struct{})})
 	return m
@@ -225,6 +227,8 @@ func (m *Health) Look(ctx context.Context) *health.Picture {
 		Etcd: *m.etcd.Load(),
 	}
 	p.Pace, p.LogCutTo = m.o.Latency.Now(), m.o.Space.LogCutTo()
+	log := m.o.Log.Stats()
+	p.LogDamaged, p.LogDamagedAt = log.DamagedFile, log.DamagedAt
 	p.ClientsRefused = m.o.Front.LackedMemory()
 	p.Opening = m.o.Table.Opening()
 	surveying, cancel := context.WithTimeout(ctx, healthWait/2)
@@ -317,6 +321,13 @@ func (m *Health) followers(p *health.Picture, r *health.Replica, g *multiraft.Gr
 			tail := m.o.Log.Group(g.Group).Tail(f.Match)
 			one.Entries, one.Bytes = g.Last-f.Match, tail.Bytes
 			one.Age = max(min(p.Now.Sub(m.caught[of]), p.Now.Sub(tail.Oldest)), 0)
+		}
+		if log := m.o.Log.Group(g.Group).Stats(); one.Bytes > 0 && f.Match+1 >= log.First { // it reads the log
+			meter := m.meters[of]
+			one.Rates = meter.Observe(p.Now, float64(log.Appended), float64(log.Appended)-float64(one.Bytes))
+			m.meters[of] = meter
+		} else {
+			delete(m.meters, of)
 		}
 		all = append(all, one)
 	}

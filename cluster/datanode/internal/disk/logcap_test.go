@@ -1,0 +1,30 @@
+package disk
+
+import (
+	"testing"
+
+	"github.com/zankv/zankv/cluster/monitoring/health"
+	"github.com/zankv/zankv/wal"
+)
+
+func TestCapOfTheLog(t *testing.T) {
+	for name, c := range map[string]struct {
+		free, index int64 // GiB of a disk of 1000, beside a log of 10; MiB
+		o           SpaceOptions
+		want        int64
+	}{
+		"a quarter of the disk":        {free: 900, want: 250},
+		"the stores have most of it":   {free: 100, want: 47},
+		"the disk is low":              {free: 31, want: 5},
+		"the operator's cap":           {free: 100, o: SpaceOptions{LogDiskBytes: 80 << 30}, want: 80},
+		"few descriptors":              {free: 900, o: SpaceOptions{LogFiles: 512}, want: 32},
+		"many partitions in each file": {free: 900, index: 8, o: SpaceOptions{LogIndexBytes: 32 << 20}, want: 30},
+	} {
+		c.o.LogSegmentBytes = 64 << 20
+		disk := health.Disk{Size: 1000 << 30, Free: uint64(c.free << 30)}
+		got, cut := new(logCap).next(&c.o, &disk, &wal.Stats{DiskBytes: 10 << 30, LeastIndexBytes: c.index << 20})
+		if got>>30 != c.want || cut {
+			t.Errorf("%s: got %d GiB, cut %t; want %d", name, got>>30, cut, c.want)
+		}
+	}
+}
