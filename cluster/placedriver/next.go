@@ -14,6 +14,8 @@ type action struct {
 	// node is the node that the action is about. replica is the raft id if it concerns the group.
 	node    meta.NodeID
 	replica uint64
+	// consumer is set if the replica is guarded for that consumer.
+	consumer string
 }
 
 type actionKind int
@@ -43,6 +45,10 @@ func (a action) String() string {
 	case copying:
 		return fmt.Sprintf("node %d copies the data", a.node)
 	case guarding:
+		if a.consumer != "" {
+			return fmt.Sprintf("the replica on node %d stays, because only its log has the changes that consumer %q "+
+				"hasn't read: let that catch up, or remove it", a.node, a.consumer)
+		}
 		return fmt.Sprintf("the replica on node %d stays until the others have caught up", a.node)
 	case outdated:
 		return "the metadata is older than the raft group: etcd was restored from an older backup"

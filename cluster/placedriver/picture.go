@@ -55,7 +55,7 @@ func (s *situation) node(id meta.NodeID, n *meta.NodeView) placement.Node {
 		one.Draining, one.ReplaceBy = true, by
 	}
 	if sizes := s.sizes[id]; sizes != nil {
-		one.Disk, one.Free = sizes.disk, sizes.free
+		one.Disk, one.Free = sizes.disk, sizes.free+sizes.reclaimable
 	}
 	return one
 }

@@ -165,6 +165,12 @@ func (l *leader) decide(
 	step := r.Step
 	step.Keep = l.situation(&survey{view: l.opts.Meta.View()}).keep(&step, &p)
 	a := next(&step, &p, g)
+	// Consumers come first, because each new plan of a step that waits would repeat the comparison.
+	if sound != nil && a.kind != guarding && a.dismisses(&step) {
+		if consumer, err := l.soleConsumer(ctx, &p, g, r.From); err != nil || consumer != "" {
+			return action{kind: guarding, node: r.From, consumer: consumer}, g, err
+		}
+	}
 	if sound != nil && r.awaitsClearance(a) && g.comparable(&p, r.From) {
 		a = action{kind: comparing, node: r.From}
 	}

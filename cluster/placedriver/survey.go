@@ -68,9 +68,10 @@ func describes(r *nodeapi.RaftGroup, v *meta.View, id meta.PartitionID) bool {
 
 // nodeSizes holds the sizes that a node reported.
 type nodeSizes struct {
-	at         time.Time
-	disk, free int64
-	partitions map[uint64]stored // those that it leads, by group id
+	at          time.Time
+	disk, free  int64
+	reclaimable int64             // from the log
+	partitions  map[uint64]stored // those that it leads, by group id
 }
 
 // stored describes the store of a partition's leader.
@@ -216,7 +217,7 @@ func (s *surveyor) sizes(ctx context.Context, n *meta.Node, before *nodeSizes, a
 		return before
 	}
 	now := &nodeSizes{at: time.Now(), disk: int64(stats.Disk.Size), free: int64(stats.Disk.Free)}
-	now.partitions = map[uint64]stored{}
+	now.reclaimable, now.partitions = int64(stats.Disk.Reclaimable), map[uint64]stored{}
 	for _, p := range stats.Stats.Partitions {
 		if id, err := meta.ParsePartitionID(p.Name); err == nil {
 			now.partitions[groupID(view, id)] = stored{int64(p.DiskBytes + p.MemtableBytes), p.SyncerWriteOnly}

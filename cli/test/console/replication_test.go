@@ -191,6 +191,7 @@ func TestOverviewTellsTheTruth(t *testing.T) {
 
 	run(t, "zankv-cdc changefeed create --nodes "+a.GRPC+" -c orders --sink-uri kafka://127.0.0.1:1/orders", 0)
 	a.shows("/", `Changefeed orders `, `· broker-\w+ orders Kafka topic`)
+	a.shows("/console/changefeeds", `The log of default reaches back to the first change`, `changefeed/orders \d`)
 
 	defineFeeds(t, a.GRPC)
 	ran := 0

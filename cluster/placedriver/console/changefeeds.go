@@ -22,6 +22,7 @@ import (
 type changefeedsPage struct {
 	Feeds    []feedRow
 	Links    []link
+	Logs     []standing.Reach
 	Problems []problemGroup
 	Missing  []string
 }
@@ -73,6 +74,7 @@ func (c *Console) changefeeds(v *visit) (any, error) {
 	var unchecked, unlisted error
 	var asking sync.WaitGroup
 	asking.Go(func() { problems, unchecked = c.exams.recent(v.Context()) })
+	asking.Go(func() { p.Logs = logReach(c, v, family) })
 	p.Links, p.Missing = c.links(v.Context(), v, family)
 	p.Missing = append(p.Missing, c.unled(v, "Links")...)
 	if p.Feeds, unlisted = c.listFeeds(v.Context(), v, family); unlisted != nil {

@@ -74,7 +74,7 @@ var remedies = map[health.Code]remedy{
 	"starting": nodeLog, "replica-missing": nodeLog, "rebuild-stuck": nodeLog, "health-unreachable": nodeLog,
 	"apply-stuck": nodeLog, "engine-error": nodeLog, "client-memory": nodeLog,
 	"stalled": diskLoad, "write-stopped": diskLoad, "disk-slow": diskLoad, "replica-behind": diskLoad,
-	"disk-hung": diskErrors, "replica-damaged": diskErrors, "replica-differs": diskErrors,
+	"disk-hung": diskErrors, "replica-damaged": diskErrors, "replica-differs": diskErrors, "log-damaged": diskErrors,
 	"disk-low": diskSpace, "disk-full": diskSpace, "retention-cut": diskSpace,
 	"replicas-disagree": compare, "comparison-overdue": compare,
 	"etcd-member-down": {command: "zankv etcd members --config /etc/zankv/node.json"},
