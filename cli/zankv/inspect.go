@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os/signal"
 	"strconv"
 	"syscall"
@@ -17,6 +18,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/repair/offline"
 	"github.com/zankv/zankv/cli/internal/term"
+	"github.com/zankv/zankv/wal"
 )
 
 func inspectCommand() *cli.Command {
@@ -168,6 +170,12 @@ func inspectLog(c *cli.Context, i *inspection) error {
 	}
 	if c.IsSet("from") || c.IsSet("to") {
 		return errors.New("--from and --to need --partition")
+	}
+	if err := log.Verify(c.Context, math.MaxInt64); err != nil {
+		return err
+	}
+	if file := log.Stats().DamagedFile; file != "" {
+		return fmt.Errorf("%w: file %s. No store needs its entries, so the node can start", wal.ErrCorrupt, file)
 	}
 	names := map[uint64]string{}
 	for _, p := range i.partitions {

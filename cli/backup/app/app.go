@@ -182,6 +182,9 @@ func run(c *cli.Context) error {
 		f.Message = "the backup is complete, but point-in-time recovery has a gap: " + f.Message
 		return f
 	}
+	if c.String("table") == "" && len(kinds) == len(backupfmt.Types) {
+		all.endGaps(c.Context, display.Say)
+	}
 	if err := cluster.note(c, true); err != nil {
 		display.Say("warning: the cluster wasn't told of this backup, so it can't tell when one is overdue: " +
 			term.Plain(err.Error()))

@@ -13,6 +13,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 // source is a database to back up.
@@ -91,4 +92,13 @@ func (all sources) continues(ctx context.Context, made []backupdir.Database) err
 		}
 	}
 	return nil
+}
+
+// endGaps ends the archives' gaps, because every moment from this backup on can be restored.
+func (all sources) endGaps(ctx context.Context, say func(string)) {
+	for _, s := range all {
+		if err := s.archive.EndGaps(ctx); err != nil {
+			say("warning: the archive's changefeed still reports the gap before this backup: " + term.Plain(err.Error()))
+		}
+	}
 }

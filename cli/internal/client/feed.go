@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -65,6 +66,8 @@ type Log struct {
 	Leader  bool
 	// Oldest is the position before the oldest event retained, Last that of the last event.
 	Oldest, Last event.Position
+	// OldestTime is the time of the oldest event retained; zero if there is none.
+	OldestTime time.Time
 	// Applied is the index of the last entry applied.
 	Applied uint64
 	// Consumers are the consumers that the log is retained for, by name.
@@ -93,6 +96,9 @@ func (c *Cluster) askLog(ctx context.Context, address, namespace string, partiti
 	l.Err = c.nodes.At(ctx, address, askWithin, func(ctx context.Context, n client.Node) error {
 		resp, err := feedpb.NewFeedClient(n.Conn).Status(ctx, req)
 		l.Oldest, l.Last, l.Applied = resp.GetOldest().Event(), resp.GetLast().Event(), resp.GetApplied()
+		if at := resp.GetOldestTime(); at != 0 {
+			l.OldestTime = time.Unix(0, at)
+		}
 		l.Consumers = make(map[string]event.Consumer, len(resp.GetConsumers()))
 		for _, one := range resp.GetConsumers() {
 			l.Consumers[one.Id] = one.Event()

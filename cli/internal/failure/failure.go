@@ -101,7 +101,7 @@ var sentinels = []struct {
 func (f *Failure) ofFeed(problem *feed.Error) {
 	switch problem.Kind {
 	case feed.Compacted:
-		f.Code, f.Action = Compacted, "--from earliest begins with the oldest event left"
+		f.Code, f.Action = Compacted, "begin at a later position or time"
 	case feed.Unknown:
 		f.Code, f.Action = NotFound, "check --namespace and --partition"
 	case feed.Ahead:

@@ -23,7 +23,7 @@ func TestOf(t *testing.T) {
 		{Misuse(errors.New("x")), Usage, 2, ""},
 		{fmt.Errorf("a: %w", Misuse(errors.New("x"))), Usage, 2, ""},
 		{&event.Violation{Promise: event.Ordered}, Violation, 1, ""},
-		{&feed.Error{Kind: feed.Compacted}, Compacted, 3, "--from earliest"},
+		{&feed.Error{Kind: feed.Compacted}, Compacted, 3, "a later position"},
 		{&feed.Error{Kind: feed.Unknown}, NotFound, 4, "check --namespace"},
 		{&feed.Error{Kind: feed.Ahead}, Ahead, 1, ""},
 		{&feed.Error{Kind: feed.Mismatch}, Mismatch, 1, "own feed"},

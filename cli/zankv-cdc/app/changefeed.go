@@ -27,7 +27,7 @@ const changefeedDescription = `A changefeed delivers the changes of a namespace 
 one node owns each partition, and another takes over if it dies. A changefeed holds back the truncation of the
 write-ahead log (WAL), within the nodes' limits.
 
-Its state is normal, warning (it is held back, and retries), paused, failed (it has stopped until you act), or
+Its state is normal, warning (it is held back or has a gap), paused, failed (it has stopped until you act), or
 finished (it has reached --to). query shows the reason and the remedy; zankv-cdc doctor does so for all changefeeds.
 
 Examples:
@@ -41,10 +41,11 @@ func changefeedCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "changefeed",
 		Usage:       "define, watch and stop changefeeds",
-		UsageText:   "zankv-cdc changefeed create|list|query|pause|resume|remove|update|statistics [options]",
+		UsageText:   "zankv-cdc changefeed create|list|query|pause|resume|remove|update|statistics|accept-gap [options]",
 		Description: changefeedDescription,
 		Subcommands: []*cli.Command{
 			createCommand(), listCommand(), queryCommand(), pauseCommand(), resumeCommand(), removeCommand(), updateCommand(), statisticsCommand(),
+			acceptGapCommand(),
 		},
 	}
 }
@@ -187,8 +188,8 @@ func pauseCommand() *cli.Command {
 		Usage:     "pause a changefeed at its checkpoint",
 		UsageText: "zankv-cdc changefeed pause [--nodes HOST:GRPC[,…]] -c ID [--json]",
 		Description: `Returns when all workers of the changefeed have stopped. The nodes keep the log for it within
-their limits (wal_consumer_bytes, wal_consumer_seconds). After a longer pause, it continues from its --archive, or
-from a snapshot of the state.
+their limits of time and disk space; zankv-cdc doctor shows how long that lasts. After a longer pause, it continues
+from its --archive, or has a gap (see --on-gap of create).
 
 Example:
    zankv-cdc changefeed pause --nodes 10.0.0.1:12382 -c orders`,

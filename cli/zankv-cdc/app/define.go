@@ -39,6 +39,8 @@ func definitionFlags() []cli.Flag {
 		&cli.StringFlag{Name: "bandwidth",
 			Usage: "bandwidth limit of each partition, in `BYTES` per second, such as 10MiB; 0: no limit", DefaultText: "0"},
 		&cli.StringFlag{Name: "archive", Usage: "sink `URI` of a file:// or s3:// changefeed of the same namespace, to continue from when the log no longer has the next change"},
+		&cli.StringFlag{Name: "on-gap", DefaultText: "snapshot", Usage: "`ACTION` if the next changes are gone: " +
+			"snapshot continues with the state, fail stops. Either way, the gap is reported until accept-gap"},
 		&cli.BoolFlag{Name: "all-databases", Usage: "also deliver databases 1 to 15 of the namespace, including those " +
 			"first used later; the name of a topic, stream or subject must contain {namespace}"},
 		&cli.BoolFlag{Name: "handover", Usage: "the topic's readers follow a planned switch to another cluster " +
@@ -181,7 +183,7 @@ func definition(c *cli.Context) (changefeed.Spec, error) {
 		Archive: c.String("archive"), BandwidthBytes: bandwidth, Records: changefeed.Records(c.String("records")), Schemas: c.Bool("schemas"),
 		Large: changefeed.Large(c.String("large")), Partitioner: changefeed.Partitioner(c.String("partitioner")), Masks: masks(c),
 		OldValue: c.Bool("old-value"), PlainKeys: c.Bool("plain-keys"), AllDatabases: c.Bool("all-databases"),
-		Handover: c.Bool("handover"),
+		Handover: c.Bool("handover"), OnGap: changefeed.OnGap(c.String("on-gap")),
 	}
 	if c.IsSet("take-over") {
 		s.Takeover = &changefeed.Takeover{Founder: c.String("take-over")}
@@ -292,7 +294,7 @@ func get(ctx context.Context, client *admin.Client, id string) (feeds.Status, er
 // definitions are the options that change a definition.
 var definitions = []string{
 	"sink-uri", "from", "to", "table", "key", "op", "origin", "no-filter", "format", "heartbeat", "bandwidth", "archive", "no-digests", "digests",
-	"all-databases", "handover",
+	"all-databases", "handover", "on-gap",
 }
 
 // changed returns the definition's options that are set on the command line.
@@ -334,6 +336,7 @@ func changes(c *cli.Context) (admin.Change, error) {
 	if c.IsSet("all-databases") {
 		change.AllDatabases = new(c.Bool("all-databases"))
 	}
+	change.OnGap = (*changefeed.OnGap)(text(c, "on-gap"))
 	if c.IsSet("handover") {
 		change.Handover = new(c.Bool("handover"))
 	}

@@ -120,7 +120,13 @@ func runTail(c *cli.Context) error {
 	if p.Follow && p.Grows() {
 		cfg.More = p.More
 	}
-	return inOneLine(tail.Run(c.Context, c.App.Writer, cfg))
+	err = inOneLine(tail.Run(c.Context, c.App.Writer, cfg))
+	if err != nil && failure.Of(err).Code == failure.Compacted {
+		f := failure.Of(err)
+		f.Action = "--from earliest begins with the oldest event left"
+		return f
+	}
+	return err
 }
 
 // inOneLine joins the lines of an error that has one for each node.

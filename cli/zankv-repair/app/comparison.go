@@ -55,8 +55,14 @@ func (m *comparison) run() error {
 
 // compare compares one database.
 func (m *comparison) compare(number int) error {
+	since := &m.since[number]
+	for _, gone := range since.Gone {
+		fmt.Fprintf(m.c.App.ErrWriter, "note: the log of %s-%d in %s has dropped position %s, so that partition is "+
+			"compared in full\n", gone.Of.Namespace, gone.Partition, term.Plain(gone.Of.Cluster()), gone.Position)
+	}
 	o := diff.Options{
-		A: m.a.of(number), B: m.b.of(number), Database: number, Since: m.since[number], Content: m.c.Bool("content"),
+		A: m.a.of(number), B: m.b.of(number), Database: number, Since: since.Time, InFull: since.InFull,
+		Content: m.c.Bool("content"),
 		Details: true, Found: m.differs, Busy: func(key []byte) error { return m.leftOut(number, key) },
 	}
 	if m.c.IsSet("table") {

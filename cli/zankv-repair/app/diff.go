@@ -26,7 +26,8 @@ in transit are read again. A key counts as different if a syncer has replicated 
 for a while.
 
 A namespace is compared with all its databases. A database that only one side has counts as empty on the other.
-Function libraries and index definitions are compared too, unless --table is given.
+Function libraries and index definitions are compared too, unless --table is given. If the log has dropped a position
+of --since, that partition is compared in full, and a note says so.
 
 With --plan, the differences are also written to a file for apply. Review it, and edit it if you like. If diff is
 interrupted, run it again to resume. --prefer says whose content the plan chooses; of several rules, the most

@@ -73,7 +73,7 @@ func (m *comparison) compareLibraries() error {
 	}
 	planned := m.plan == nil || m.plan.Entries() > 0 // a plan that is continued has them already
 	for _, l := range all {
-		if l.Time() != 0 && l.Time() <= m.since[l.database] {
+		if l.Time() != 0 && l.Time() <= m.since[l.database].Time {
 			continue
 		}
 		m.found.Add(1)

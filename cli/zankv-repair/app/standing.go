@@ -37,7 +37,8 @@ time and the throughput of each running link.
 
 For each namespace it names the primary. If a switch is under way, or clients can write to no cluster or to two, it
 prints the command that continues, and the one that goes back. Both work on any machine. At the end it
-names the users, settings, changefeeds and __cdc__ groups that a target lacks. They don't change the exit code.
+names the users, settings, changefeeds and __cdc__ groups that a target lacks. They don't change the exit code. The
+last lines say how far back each log reaches, and how long a link may stand still before it needs a full sync.
 
 With more than two clusters, it also asks the targets of their changefeeds, shows the paths through relays, and
 names the writes of a dead cluster that only one survivor has. If the source of a link through Kafka isn't named or
@@ -181,6 +182,12 @@ func writeStanding(w io.Writer, s *status.Standing) error {
 	_, err := t.WriteTo(w)
 	fmt.Fprintln(w)
 	err = cmp.Or(err, writePrimaries(w, s.Namespaces), writeFlows(w, s.Ways))
+	for _, one := range s.Clusters {
+		for _, ns := range one.Inconsistent {
+			fmt.Fprintf(w, "namespace %s of %s isn't consistent until its full sync ends: keys are of different ages, "+
+				"and a large one, such as a list, is refilled in parts\n\n", ns, term.Plain(one.Cluster))
+		}
+	}
 	for _, b := range s.Blocked {
 		fmt.Fprintf(w, "%s\n  do: %s\n\n", term.Plain(describeBlocked(&b)), term.Plain(b.Action))
 	}
@@ -192,6 +199,9 @@ func writeStanding(w io.Writer, s *status.Standing) error {
 	}
 	for _, why := range s.Uncompared {
 		fmt.Fprintf(w, "users, settings and changefeeds weren't compared for %s\n\n", term.Plain(why))
+	}
+	for _, l := range s.Logs {
+		feeds.Reach(w, l.Namespace+" in "+l.Cluster, &l.Reach)
 	}
 	return err
 }

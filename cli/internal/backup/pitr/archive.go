@@ -36,13 +36,14 @@ const (
 
 // Archive is the archive of a namespace's changes. A nil Archive stands for none.
 type Archive struct {
-	client  *admin.Client
-	nodes   []string
-	cluster string
-	spec    changefeed.Spec
-	say     func(string)
-	home    *Archive // as in ArchiveOptions
-	created bool     // by this run
+	client    *admin.Client
+	nodes     []string
+	cluster   string
+	spec      changefeed.Spec
+	say       func(string)
+	home      *Archive // as in ArchiveOptions
+	created   bool     // by this run
+	newestGap int64    // before the backup began; see changefeed.Feed.NewestGap
 }
 
 // ArchiveOptions say which archive is wanted.
@@ -105,6 +106,16 @@ func (a *Archive) Noted() *backupfmt.Archive {
 		return nil
 	}
 	return &backupfmt.Archive{URI: a.spec.SinkURI, Changefeed: a.spec.ID}
+}
+
+// EndGaps ends the gaps that the changefeed had before the backup began. Call it when the archives of all
+// databases continue a backup of all keys.
+func (a *Archive) EndGaps(ctx context.Context) error {
+	if a == nil || a.newestGap == 0 {
+		return nil
+	}
+	_, err := a.client.Update(ctx, cmp.Or(a.spec.Parent, a.spec.ID), admin.Change{GapsAccepted: a.newestGap})
+	return err
 }
 
 // follow waits for the changefeed that the nodes keep for this database, as a child of the home's.
@@ -259,6 +270,7 @@ func (a *Archive) begin(ctx context.Context, created bool) error {
 		if err != nil {
 			return err
 		}
+		a.newestGap = s.NewestGap()
 		for next < s.Partitions && a.begun(&s, next, created) {
 			next++
 		}
@@ -268,7 +280,8 @@ func (a *Archive) begin(ctx context.Context, created bool) error {
 		}
 		if created {
 			err = a.trouble(&s, true)
-			if f, ok := errors.AsType[*failure.Failure](err); ok && f.Cause == changefeed.CodeLogCompacted {
+			if f, ok := errors.AsType[*failure.Failure](err); ok &&
+				(f.Cause == changefeed.CodeLogCompacted || f.Cause == changefeed.CodeGap) {
 				return nil // the folder had an older archive. A snapshot fills the gap, and may take long
 			}
 		}

@@ -31,7 +31,7 @@ func (r *Report) Databases(ctx context.Context, cluster *client.Cluster, all []C
 				continue
 			}
 			if _, known := unwritten[d.Namespace]; !known {
-				seen, err := Look(ctx, cluster, d.Namespace)
+				seen, err := cluster.NamespaceLogs(ctx, d.Namespace)
 				unwritten[d.Namespace] = err == nil && neverWritten(seen)
 			}
 			wanted := slices.Contains(onPurpose, d.Namespace)

@@ -19,6 +19,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/standing"
+	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -45,11 +46,7 @@ type Finding struct {
 }
 
 // Seen is the state of one partition as the nodes report it.
-type Seen struct {
-	// Leader is "" if the partition has none.
-	Leader string
-	Logs   []client.Log
-}
+type Seen = client.PartitionLogs
 
 // Examine checks a changefeed. seen has the partitions of its namespace; it is nil if the nodes
 // couldn't be asked. The positions of an inbound changefeed belong to another cluster's log.
@@ -65,15 +62,14 @@ func Examine(s *feeds.Status, seen map[uint32]Seen, now time.Time) []Finding {
 	return all
 }
 
-// ofStanding returns the trouble that the registry has for a partition.
-func ofStanding(s *feeds.Status, st standing.Partition) []Finding {
-	if st.Trouble == nil {
-		return nil
+// ofStanding returns the troubles that the registry has for a partition.
+func ofStanding(s *feeds.Status, st standing.Partition) (all []Finding) {
+	for _, t := range st.Troubles(&s.Spec) {
+		f := of(s, st, t.Stage, t.Code, t.Reason, t.Action)
+		f.Since = t.Since
+		all = append(all, f)
 	}
-	t := st.Trouble
-	f := of(s, st, t.Stage, t.Code, t.Reason, t.Action)
-	f.Since = t.Since
-	return []Finding{f}
+	return all
 }
 
 func of(s *feeds.Status, st standing.Partition, stage changefeed.Stage, code changefeed.Code, reason, action string) Finding {
@@ -105,11 +101,11 @@ func log(s *feeds.Status, st standing.Partition, look Seen) []Finding {
 			"check that a majority of its replicas is running, and that they reach each other"))
 	}
 	var lost []Finding
-	if st.Begun && !st.Progress.Position.IsZero() {
+	if st.Begun && !st.Progress.Position.IsZero() && !explained(st) {
 		lost = place(s, st, name, answered, len(silent) == 0)
 	}
-	if st.State == changefeed.Paused && len(lost) == 0 {
-		lost = resting(s, st, name, answered)
+	if (st.State == changefeed.Paused || st.Owner == "") && len(lost) == 0 {
+		lost = resting(s, st, name, look)
 	}
 	all = append(all, lost...)
 	if len(silent) > 0 {
@@ -122,35 +118,34 @@ func log(s *feeds.Status, st standing.Partition, look Seen) []Finding {
 	return all
 }
 
-// riskTime is the headroom below which a paused changefeed is reported as about to lose its
-// position in the log to the age limit.
-const riskTime = 6 * time.Hour
+// explained reports whether the partition's own status tells why its checkpoint isn't in the log.
+func explained(st standing.Partition) bool {
+	return st.Gap != nil && st.State != changefeed.Paused || st.Trouble != nil && st.Trouble.Code == changefeed.CodeNeedsSync
+}
 
-// resting reports a paused changefeed that is about to lose its position in the log, because no
-// worker watches it. It does so if the room left is less than a quarter of the lag, or the time
-// left less than riskTime. Only the leader's figures count.
-func resting(s *feeds.Status, st standing.Partition, name string, logs []client.Log) []Finding {
-	for _, l := range logs {
-		c, held := l.Consumers[s.Spec.Consumer()]
-		if !l.Leader || !held || c.LagBytes == 0 {
-			continue
-		}
-		left := ""
-		switch {
-		case c.HeadroomBytes < int64(c.LagBytes/4):
-			left = fmt.Sprintf("when %s more are written", bytesize.Text(max(c.HeadroomBytes, 0)))
-		case c.Headroom < riskTime:
-			left = "in " + term.Seconds(max(c.Headroom, 0).Seconds())
-		default:
-			continue
-		}
-		return []Finding{of(s, st, changefeed.StageCompaction, changefeed.CodePlaceAtRisk,
-			fmt.Sprintf("it is paused, %s behind in %s, and loses its position in the log %s",
-				bytesize.Text(int64(c.LagBytes)), name, left),
-			"resume it, or let the log keep more for consumers (wal_consumer_bytes, wal_consumer_seconds); after "+
-				"that it continues from "+from(&s.Spec))}
+// resting reports a stopped changefeed that is about to lose its position in the log, because no worker watches
+// it. It does so if the room left is less than a quarter of the lag, or if the time left is short: less than
+// worker.RiskWithin, and for a limit of size also less than the lag.
+func resting(s *feeds.Status, st standing.Partition, name string, look Seen) []Finding {
+	c, left := standing.BestHeld(look.Answers())[s.Spec.Consumer()], ""
+	switch {
+	case c.LagBytes == 0 || c.Lost:
+		return nil
+	case c.HeadroomBytes < int64(c.LagBytes/4):
+		left = fmt.Sprintf("when %s more are written", bytesize.Text(max(c.HeadroomBytes, 0)))
+	case c.Headroom < worker.RiskWithin, c.TimeLeft < min(c.Lag, worker.RiskWithin):
+		left = "in " + term.Seconds(c.TimeLeft.Seconds())
+	default:
+		return nil
 	}
-	return nil
+	state, action := "paused", "resume it"
+	if st.State != changefeed.Paused {
+		state, action = "stopped", "get it running"
+	}
+	return []Finding{of(s, st, changefeed.StageCompaction, changefeed.CodePlaceAtRisk,
+		fmt.Sprintf("it is %s, %s behind in %s, and loses its position in the log %s",
+			state, bytesize.Text(int64(c.LagBytes)), name, left),
+		fmt.Sprintf("%s, or %s; after that it continues from %s", action, worker.KeepMoreLog, from(&s.Spec)))}
 }
 
 // place checks whether the log still has the entries after the checkpoint, and whether the
@@ -178,18 +173,21 @@ func recovery(s *changefeed.Spec) string {
 	if s.Paused {
 		return "resume it: it continues from " + from(s)
 	}
-	return "it continues by itself from " + from(s) + "; keep more log (wal_consumer_bytes, wal_consumer_seconds), " +
-		"or speed up the sink"
+	return "it continues by itself from " + from(s) + "; speed up the sink, or " + worker.KeepMoreLog
 }
 
 func from(s *changefeed.Spec) string {
+	snapshot := "a snapshot of the state"
+	if s.OnGap == changefeed.GapFail {
+		snapshot += ", once you accept the gap"
+	}
 	if s.Archive != "" {
-		return "the archive " + s.Archive + ", else from a snapshot of the state"
+		return "the archive " + s.Archive + ", else from " + snapshot
 	}
 	if strings.HasPrefix(s.SinkURI, "zankv:") || strings.HasPrefix(s.SinkURI, changefeed.ToKafka+":") {
 		return "a full sync, which carries the whole state"
 	}
-	return "a snapshot of the state; --archive would avoid that"
+	return snapshot + "; --archive would avoid that"
 }
 
 func orNone(addresses []string) string {

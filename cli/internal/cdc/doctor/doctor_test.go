@@ -40,8 +40,10 @@ func paused(lag uint64, room int64, left time.Duration) func(*feeds.Status, *See
 	return func(s *feeds.Status, l *Seen) {
 		s.Spec.Paused, s.Owners = true, nil
 		l.Logs[0].Leader = true
-		l.Logs[0].Consumers = map[string]event.Consumer{"changefeed/orders": {LagBytes: lag, HeadroomBytes: room, Headroom: left}}
-		l.Logs[1].Consumers = map[string]event.Consumer{"changefeed/orders": {LagBytes: 1 << 30}} // a follower's figures don't count
+		l.Logs[0].Consumers = map[string]event.Consumer{"changefeed/orders": {
+			ID: "changefeed/orders", LagBytes: lag, HeadroomBytes: room, Headroom: left, TimeLeft: left,
+		}}
+		l.Logs[1].Consumers = map[string]event.Consumer{"changefeed/orders": {ID: "changefeed/orders", LagBytes: 1 << 30}} // the best replica counts
 	}
 }
 
@@ -51,7 +53,7 @@ func TestExamine(t *testing.T) {
 		*l = logs(80, 90)
 	}
 	s, look := status(), logs(0, 60)
-	if syncer(s, &look); !strings.Contains(Examine(s, map[uint32]Seen{0: look}, now)[0].Action, "a full sync, which carries the whole state; keep more log") {
+	if syncer(s, &look); !strings.Contains(Examine(s, map[uint32]Seen{0: look}, now)[0].Action, "a full sync, which carries the whole state; speed up") {
 		t.Errorf("what a syncer does: %+v", Examine(s, map[uint32]Seen{0: look}, now))
 	}
 	for name, c := range map[string]struct {

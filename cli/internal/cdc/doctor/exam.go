@@ -38,6 +38,9 @@ func (e Exam) Run(ctx context.Context) (Report, error) {
 	if e.Changefeed != "" {
 		return report, err
 	}
+	if err == nil {
+		report.otherLogs(ctx, cluster, e.leavesOut)
+	}
 	report.Links(ctx, cluster, all, time.Now(), client.Dial)
 	report.Primaries(ctx, cluster, all, time.Now(), &Peers{ctx, client.Dial})
 	err = report.Cluster(ctx, cluster, err)

@@ -28,6 +28,8 @@ type Report struct {
 	Changefeeds int       `json:"changefeeds"`
 	Partitions  int       `json:"partitions"`
 	Findings    []Finding `json:"findings"`
+	// Logs says for each namespace how far back its log reaches.
+	Logs []standing.Reach `json:"logs,omitempty"`
 }
 
 // Run checks changefeeds and nodes. A failed request becomes a finding.
@@ -39,11 +41,13 @@ func Run(ctx context.Context, c *client.Cluster, all []feeds.Status, now func() 
 		look, known := seen[s.Spec.Namespace]
 		if !known {
 			var err error
-			if look, err = Look(ctx, c, s.Spec.Namespace); err != nil {
+			if look, err = c.NamespaceLogs(ctx, s.Spec.Namespace); err != nil {
 				r.Findings = append(r.Findings, Finding{Changefeed: s.Spec.ID, Stage: changefeed.StageLogRead, Code: changefeed.CodeSourceDown, State: s.State,
 					Reason: fmt.Sprintf("the partitions of %s can't be listed: %v",
 						s.Spec.Namespace, err),
 					Action: "check that the namespace exists and that the nodes run"})
+			} else {
+				r.Logs = append(r.Logs, client.ReachOf(s.Spec.Namespace, look, now()))
 			}
 			seen[s.Spec.Namespace] = look
 		}
@@ -93,31 +97,23 @@ func missing(ctx context.Context, c *client.Cluster) []Finding {
 	return all
 }
 
-// looksAtOnce bounds the number of partitions that are asked at the same time.
-const looksAtOnce = 16
-
-// Look asks the nodes for a namespace's partitions, and all replicas for the state of their logs.
-func Look(ctx context.Context, c *client.Cluster, namespace string) (map[uint32]Seen, error) {
-	partitions, err := c.Partitions(ctx, namespace)
-	if err != nil {
-		return nil, err
+// otherLogs adds the logs of the namespaces without changefeeds. Other checks report nodes that don't answer.
+func (r *Report) otherLogs(ctx context.Context, c *client.Cluster, leftOut func(namespace string) bool) {
+	top, _ := c.Topology(ctx, "")
+	others := slices.DeleteFunc(slices.Clone(top.GetNamespaces()), func(ns string) bool {
+		return leftOut(ns) || slices.ContainsFunc(r.Logs, func(l standing.Reach) bool { return l.Namespace == ns })
+	})
+	found := make([]map[uint32]Seen, len(others))
+	var asking sync.WaitGroup
+	for i, ns := range others {
+		asking.Go(func() { found[i], _ = c.NamespaceLogs(ctx, ns) })
 	}
-	seen := make([]Seen, len(partitions))
-	slots := make(chan struct{}, looksAtOnce)
-	var group sync.WaitGroup
-	for i, p := range partitions {
-		slots <- struct{}{}
-		group.Go(func() {
-			seen[i] = Seen{Leader: p.Leader, Logs: c.Logs(ctx, namespace, p)}
-			<-slots
-		})
+	asking.Wait()
+	for i, logs := range found {
+		if logs != nil {
+			r.Logs = append(r.Logs, client.ReachOf(others[i], logs, time.Now()))
+		}
 	}
-	group.Wait()
-	all := make(map[uint32]Seen, len(partitions))
-	for i, p := range partitions {
-		all[p.Number] = seen[i]
-	}
-	return all, nil
 }
 
 // Write writes the report as text.
@@ -137,6 +133,9 @@ func (r *Report) Write(w io.Writer, now time.Time) error {
 		if more := alike[k] - alikeShown; more > 0 {
 			fmt.Fprintf(&b, "%s: the same for %s more; --json lists them\n\n", k.code, term.Count(more, "partition"))
 		}
+	}
+	for _, l := range r.Logs {
+		feeds.Reach(&b, l.Namespace, &l)
 	}
 	verdict := "nothing holds them back"
 	if !r.Well {

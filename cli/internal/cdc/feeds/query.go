@@ -19,14 +19,14 @@ func Query(w io.Writer, s *Status, now time.Time, databases ...Database) error {
 	all := standing.Of(s, now)
 	var b strings.Builder
 	definition(&b, s, withChildren(standing.State(s, all), databases))
-	summary(&b, standing.Total(all), now)
+	summary(&b, standing.Total(all), s)
 	Databases(&b, &s.Spec, databases)
 	b.WriteByte('\n')
 	partitions(&b, all)
 	for _, p := range all {
-		if p.Trouble != nil {
+		for _, t := range p.Troubles(&s.Spec) {
 			b.WriteByte('\n')
-			trouble(&b, p, now)
+			trouble(&b, p, t, now)
 		}
 	}
 	_, err := io.WriteString(w, b.String())
@@ -49,7 +49,11 @@ var meanings = map[changefeed.State]string{
 
 func definition(b *strings.Builder, s *Status, state changefeed.State) {
 	line(b, "changefeed", "%s", s.Spec.ID)
-	line(b, "state", "%s: %s", state, meanings[state])
+	meaning := meanings[state]
+	if state == changefeed.Warning && s.NewestGap() != 0 {
+		meaning = "it has lost changes"
+	}
+	line(b, "state", "%s: %s", state, meaning)
 	line(b, "namespace", "%s, %s", s.Spec.Namespace, term.Count(s.Partitions, "partition"))
 	Definition(b, &s.Spec)
 	changed := ""
@@ -100,6 +104,9 @@ func options(b *strings.Builder, s *changefeed.Spec) {
 	}
 	if s.Parent != "" {
 		line(b, "parent", "%s: pause, resume, update and remove that changefeed", s.Parent)
+	}
+	if s.OnGap == changefeed.GapFail {
+		line(b, "on a gap", "it fails, and waits for an operator")
 	}
 	if s.Handover {
 		line(b, "handover", "a planned switch to another cluster writes no snapshot")
@@ -163,10 +170,15 @@ func filter(f *changefeed.Filter, digests bool) string {
 	return strings.Join(parts, "; ") + "; " + left
 }
 
-func summary(b *strings.Builder, t standing.Totals, now time.Time) {
-	if t.Time == 0 {
+func summary(b *strings.Builder, t standing.Totals, s *Status) {
+	switch {
+	case t.Time == 0:
 		line(b, "checkpoint", "none yet in some partition")
-	} else {
+	case s.NewestGap() != 0:
+		line(b, "checkpoint", "%s, but the sink lacks changes: see the gaps below", term.Time(t.Time))
+	case s.Spec.GapsAccepted != 0:
+		line(b, "checkpoint", "%s: everything before is in the sink, except for accepted gaps", term.Time(t.Time))
+	default:
 		line(b, "checkpoint", "%s: everything before is in the sink", term.Time(t.Time))
 	}
 	line(b, "lag", "%s, %s, %s%s", term.Count(t.LagEntries, "entry"), bytesize.Text(t.LagBytes), term.Seconds(t.LagSeconds), eta(t))
@@ -203,8 +215,7 @@ func partitions(w io.Writer, all []standing.Partition) {
 }
 
 // trouble writes what holds a partition back, the stage, and what to do.
-func trouble(b *strings.Builder, s standing.Partition, now time.Time) {
-	t := s.Trouble
+func trouble(b *strings.Builder, s standing.Partition, t *changefeed.Trouble, now time.Time) {
 	since := ""
 	if t.Since != 0 {
 		since = " for " + term.Seconds(now.Sub(time.Unix(0, t.Since)).Seconds())

@@ -65,12 +65,12 @@ func (p *printer) send() error {
 }
 
 func (p *printer) print() (err error) {
+	var reader *feed.Reader
 	if p.state {
-		if p.feed.From, err = p.snapshot(); err != nil {
-			return err
-		}
+		reader, err = p.snapshot()
+	} else {
+		reader, err = feed.Open(p.ctx, p.feed)
 	}
-	reader, err := feed.Open(p.ctx, p.feed)
 	if err != nil {
 		return err
 	}

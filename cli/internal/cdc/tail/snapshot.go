@@ -16,13 +16,13 @@ import (
 const snapshotsAtOnce = 4
 
 // snapshot prints the partition's state in the lines of a changefeed's snapshot. It returns the
-// place where the log continues that state.
-func (p *printer) snapshot() (feed.From, error) {
+// reader of the changes after that state. That connects first, so that the log is kept meanwhile.
+func (p *printer) snapshot() (*feed.Reader, error) {
 	select {
 	case p.slots <- struct{}{}:
 		defer func() { <-p.slots }()
 	case <-p.ctx.Done():
-		return feed.From{}, p.ctx.Err()
+		return nil, p.ctx.Err()
 	}
 	c := &p.feed
 	r, err := feed.OpenSnapshot(p.ctx, feed.SnapshotConfig{
@@ -30,22 +30,43 @@ func (p *printer) snapshot() (feed.From, error) {
 		GiveUp: c.GiveUp, Dial: c.Dial, Logger: c.Logger,
 	})
 	if err != nil {
-		return feed.From{}, failure.Unserved(err)
+		return nil, failure.Unserved(err)
 	}
 	defer r.Close()
+	c.From = r.Base().After()
+	changes, err := feed.Open(p.ctx, *c)
+	if err != nil {
+		return nil, err
+	}
+	if c.Follow { // another reader would end at the log's present end
+		if err = changes.Connect(); err != nil {
+			err = failure.Unserved(err)
+		}
+	}
+	if err == nil {
+		err = p.printState(r)
+	}
+	if err != nil {
+		_ = changes.Close()
+		return nil, err
+	}
+	return changes, nil
+}
+
+func (p *printer) printState(r *feed.SnapshotReader) error {
 	b := r.Base()
 	l := event.Line{Kind: event.LineSnapshotBegin, Time: b.Time, Stamp: event.Stamp{
 		Cluster: b.Cluster, Namespace: b.Namespace, Partition: b.Partition,
 		Position: b.Position, Chain: b.Chain, History: b.History,
 	}}
 	if err := p.line(&l, nil); err != nil {
-		return feed.From{}, err
+		return err
 	}
 	if err := p.rows(r, &l); err != nil {
-		return feed.From{}, err
+		return err
 	}
 	l.Kind, l.Stamp.PrevChain = event.LineSnapshotEnd, b.Chain
-	return b.After(), p.line(&l, nil)
+	return p.line(&l, nil)
 }
 
 // rows prints the rows that pass the filter. l is the snapshot's begin. It is left with the number

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -32,8 +33,28 @@ const beforeSwitch = time.Hour
 // syncers need some.
 const logsAtOnce = 256
 
-// Times has a time (ns) for each database. 0 is before all changes.
-type Times [database.Count]int64
+// Start says from when on a database's changes count.
+type Start struct {
+	// Time is in ns. 0 is before all changes.
+	Time int64
+	// Gone are the partitions whose logs have dropped the position. All their keys count.
+	Gone []GonePosition
+}
+
+// GonePosition is a position that no replica of a partition has.
+type GonePosition struct {
+	Of        *Live
+	Partition uint32
+	Position  event.Position
+}
+
+// InFull reports whether a key counts whenever it was changed.
+func (s *Start) InFull(key []byte) bool {
+	return slices.ContainsFunc(s.Gone, func(g GonePosition) bool { return g.Of.cut.PartitionOf(key) == g.Partition })
+}
+
+// Times has a Start for each database.
+type Times [database.Count]Start
 
 // Since returns times such that everything after a point in the past is later. The point is a time,
 // an age, LastSwitch, or positions in the logs of a: one, if it has one partition, or a list as
@@ -45,7 +66,7 @@ func Since(ctx context.Context, text string, a, b map[int]*Live) (since Times, e
 	}
 	if at, ok := moment(text, time.Now()); ok {
 		for number := range since {
-			since[number] = at
+			since[number].Time = at
 		}
 		return since, nil
 	}
@@ -65,10 +86,10 @@ func Since(ctx context.Context, text string, a, b map[int]*Live) (since Times, e
 	return since, nil
 }
 
-// before returns a time (ns) before all events from some positions on, and before the moment at which
+// before returns a start before all events from some positions on, and before the moment at which
 // these positions were taken. The other cluster's writes may begin at that moment. In an idle
 // partition it can be long before the next event, but it is after the last event of every partition.
-func (l *Live) before(ctx context.Context, cut map[uint32]Place) (int64, error) {
+func (l *Live) before(ctx context.Context, cut map[uint32]Place) (start Start, err error) {
 	latest, earliest := int64(0), int64(math.MaxInt64)
 	var mu sync.Mutex
 	group, ctx := errgroup.WithContext(ctx)
@@ -78,12 +99,23 @@ func (l *Live) before(ctx context.Context, cut map[uint32]Place) (int64, error) 
 			last, next, err := l.around(ctx, number, p)
 			mu.Lock()
 			defer mu.Unlock()
+			if compacted(err) {
+				start.Gone = append(start.Gone, GonePosition{l, number, p.Position})
+				return nil
+			}
 			latest, earliest = max(latest, last), min(earliest, next)
 			return err
 		})
 	}
-	err := group.Wait()
-	return max(min(latest, earliest)-1, 0), err
+	err = group.Wait()
+	slices.SortFunc(start.Gone, func(a, b GonePosition) int { return cmp.Compare(a.Partition, b.Partition) })
+	start.Time = max(min(latest, earliest)-1, 0)
+	return start, err
+}
+
+func compacted(err error) bool {
+	problem, ok := errors.AsType[*feed.Error](err)
+	return ok && problem.Kind == feed.Compacted
 }
 
 // around returns the times of the last event up to a position, and of the first event from there on.
@@ -102,7 +134,7 @@ func (l *Live) around(ctx context.Context, number uint32, p Place) (last, next i
 		return 0, next, nil
 	}
 	last, _, err = l.eventAt(ctx, number, feed.At(stamp.Prev))
-	if gone, ok := errors.AsType[*feed.Error](err); ok && gone.Kind == feed.Compacted {
+	if compacted(err) {
 		return 0, next, nil
 	}
 	return last, next, err
@@ -194,15 +226,15 @@ func lastSwitch(ctx context.Context, a, b map[int]*Live) (since Times, err error
 			if len(cut) == 0 {
 				continue
 			}
-			at, err := l.before(ctx, cut)
+			start, err := l.before(ctx, cut)
 			if err != nil {
 				return since, fmt.Errorf("cluster %s: the last switch: %w", l.Cluster(), err)
 			}
-			at = max(at-int64(beforeSwitch), 1)
-			since[number] = min(cmp.Or(since[number], at), at)
+			at, s := max(start.Time-int64(beforeSwitch), 1), &since[number]
+			s.Time, s.Gone = min(cmp.Or(s.Time, at), at), append(s.Gone, start.Gone...)
 		}
 	}
-	if since == (Times{}) {
+	if !slices.ContainsFunc(since[:], func(s Start) bool { return s.Time != 0 }) {
 		return since, failure.New(failure.NotFound, "give a time",
 			"these clusters were never opened or closed to clients")
 	}

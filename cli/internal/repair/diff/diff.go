@@ -40,6 +40,8 @@ type Options struct {
 	From, To []byte
 	// Since (ns) compares only keys that were changed later on either side; 0 compares all.
 	Since int64
+	// InFull, if it isn't nil, selects keys that are compared despite Since.
+	InFull func(key []byte) bool
 	// Content compares only contents and expiries. Otherwise versions and deletions count too, unless
 	// a side isn't a running cluster.
 	Content bool

@@ -36,7 +36,8 @@ func (r *run) changed(ctx context.Context, keys [][]byte) (changed [][]byte, err
 		return nil, err
 	}
 	for n, key := range keys {
-		if max(r.lastChange(0, key, &states[0][n]), r.lastChange(1, key, &states[1][n])) > r.Since {
+		if r.InFull != nil && r.InFull(key) ||
+			max(r.lastChange(0, key, &states[0][n]), r.lastChange(1, key, &states[1][n])) > r.Since {
 			changed = append(changed, key)
 		}
 	}

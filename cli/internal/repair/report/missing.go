@@ -41,6 +41,14 @@ func (f *Failover) assess(ctx context.Context, report *Report) error {
 	if report.Incomplete {
 		report.Missing = append(report.Missing, "the rest of a full sync")
 	}
+	for _, have := range report.Have {
+		for _, p := range have.Places {
+			if len(p.CutKey) > 0 {
+				report.Missing = append(report.Missing,
+					fmt.Sprintf("a part of key %q in %s, which the full sync has cut", p.CutKey, have.Namespace))
+			}
+		}
+	}
 	for _, ns := range report.namespaces {
 		if err := f.reportLibraries(ctx, report, ns); err != nil {
 			return err

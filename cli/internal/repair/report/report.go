@@ -86,6 +86,8 @@ type Checkpoint struct {
 	// at Base.
 	Base    string `json:"base,omitempty"`
 	Through []byte `json:"through,omitempty"`
+	// CutKey is a key of which that full sync had brought only a part.
+	CutKey []byte `json:"cut_key,omitempty"`
 }
 
 // Own is the position of one of To's partitions.
@@ -148,7 +150,7 @@ func (h *checkpointRange) add(n uint32, s *replaypb.SenderPlace) {
 	h.time = min(h.time, s.Time)
 	place := Checkpoint{Partition: n, Position: at.String(), Done: s.Reached.GetDone(), Time: term.Time(s.Time)}
 	if s.Base != nil {
-		place.Base, place.Through = links.Position(s.Base).String(), s.Through
+		place.Base, place.Through, place.CutKey = links.Position(s.Base).String(), s.Through, s.CutKey
 	}
 	h.places = append(h.places, place)
 }

@@ -39,6 +39,7 @@ type Standing struct {
 	// whose profiles couldn't be read.
 	Lacks      []*profile.Lack `json:"lacks,omitempty"`
 	Uncompared []string        `json:"uncompared,omitempty"`
+	Logs       []Log           `json:"logs,omitempty"`
 }
 
 // Cluster describes one cluster.
@@ -51,6 +52,8 @@ type Cluster struct {
 	Diverged  uint64 `json:"diverged"`
 	// Clock is how far the wall clocks are ahead of the local one, in seconds.
 	Clock float64 `json:"clock_seconds"`
+	// Inconsistent are the namespaces into which a full sync is under way.
+	Inconsistent []string `json:"inconsistent,omitempty"`
 }
 
 // Ways of a Way's changes.
@@ -141,6 +144,7 @@ func Look(ctx context.Context, nodes, kafka []string, namespace string) (*Standi
 	s.gaps()
 	s.unlinked()
 	s.lacks(ctx)
+	s.logs(ctx)
 	s.primaries()
 	return s.Standing, nil
 }
@@ -157,6 +161,9 @@ func (s *Standing) cluster(ctx context.Context, to known, all []known) error {
 		for _, p := range to.places[ns] {
 			c.Conflicts, c.Diverged = c.Conflicts+p.ConflictRows, c.Diverged+p.Diverged
 			for _, from := range p.Senders {
+				if from.Base != nil && !slices.Contains(c.Inconsistent, ns) {
+					c.Inconsistent = append(c.Inconsistent, ns)
+				}
 				if from.Sender.GetNamespace() == ns {
 					id := from.Sender.GetCluster()
 					if before, ok := until[id]; !ok || from.Time < before {
