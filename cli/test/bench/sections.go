@@ -112,6 +112,7 @@ func allSections(o *Options) []Section {
 		moveSection(o),
 		growthSection(o),
 		optimizeSection(o),
+		retentionSection(o),
 		scrubSection(o),
 		manySection(o),
 		scriptsSection(o, redis, one),

@@ -37,10 +37,10 @@ func Soak(ctx context.Context, o Options, lasting time.Duration) (err error) {
 	o.say("start 3 nodes")
 	c, err := o.startCluster(ctx, "nodes", processes.Options{
 		Nodes: 3, Partitions: localPartitions, Replicas: 3,
-		// The log is kept for so short a time, and the caches are so small, that they are full after
-		// the fourth minute. Whatever grows after that is a leak.
+		// The log's cap and the caches are so small that they are full after the fourth minute. Whatever
+		// grows after that is a leak.
 		Configure: func(_ int, c *config.Config) {
-			c.WALRetainSeconds, c.WALRetainBytes = 60, 16<<20
+			c.WALMaxDiskBytes = 128 << 20
 			c.RowCacheBytes, c.RocksDB.BlockCache = 32<<20, 16<<20
 		},
 	})

@@ -110,7 +110,12 @@ func start(t *testing.T, o processes.Options) *cluster {
 	built, err := processes.Build(processes.Race)
 	must(t, err)
 	o.Binaries, o.Dir, o.Namespace = built, t.TempDir(), "default"
-	o.Configure = func(_ int, c *config.Config) { c.ElectionTick, c.LeaderReturnSeconds = 50, 0 }
+	configure := o.Configure
+	o.Configure = func(node int, c *config.Config) {
+		if c.ElectionTick, c.LeaderReturnSeconds = 50, 0; configure != nil {
+			configure(node, c)
+		}
+	}
 	c, err := processes.Start(bounded(t), o)
 	must(t, err)
 	own(t, c.Kill, c.Logs)

@@ -17,8 +17,8 @@
 //
 // fullSamples says which databases the backup and the archive cover, and which users the cluster has.
 //
-// TestMixedVersions builds release 1.1.0 from the git history, and switches between clusters with
-// programs of both versions.
+// TestMixedVersions builds releases 1.2.0 and 1.1.0 from the git history, and switches between clusters with
+// programs of those and of the current version.
 //
 //zankv:test system norace
 package released

@@ -28,6 +28,7 @@ var fullSamples = map[string]fullSample{
 	"7c11943e": {early: ":early:", databases: []int{0}},
 	"ded5c524": sampleWithUserAndIndex,
 	"05b66c8f": sampleWithUserAndIndex, // its user has a record of its own in etcd
+	"ebaa7733": sampleWithUserAndIndex,
 }
 
 var sampleWithUserAndIndex = fullSample{

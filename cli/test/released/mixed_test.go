@@ -13,8 +13,12 @@ import (
 	"github.com/zankv/zankv/cluster/local"
 )
 
-// releaseCommit is release 1.1.0. Its clusters keep no record of a switch.
-const releaseCommit = "5b666f00"
+const (
+	// lastRelease is 1.2.0.
+	lastRelease = "3823983c"
+	// unrecordedRelease is 1.1.0, the last whose clusters keep no record of a switch.
+	unrecordedRelease = "5b666f00"
+)
 
 // refused is the exit code of zankv-repair for an action that isn't safe.
 const refused = 3
@@ -23,14 +27,16 @@ const refused = 3
 const unverified = "--verify=none"
 
 // TestMixedVersions switches between two clusters while their nodes, their syncers and zankv-repair are partly
-// of release 1.1.0. Each scene begins with the roles that the previous one left.
+// of an earlier release. Each scene begins with the roles that the previous one left.
 func TestMixedVersions(t *testing.T) {
 	testkit.NeedsProcess(t)
 	t.Parallel()
 	must(t, processes.SeeSources())
 	current, err := processes.Build(false)
 	must(t, err)
-	old, err := processes.BuildRelease(releaseCommit)
+	old, err := processes.BuildRelease(unrecordedRelease)
+	must(t, err)
+	last, err := processes.BuildRelease(lastRelease)
 	must(t, err)
 	var all sync.WaitGroup // the subtests mostly wait, so more of them run at once than t.Parallel would allow
 	for name, test := range map[string]func(t *testing.T, old, current processes.Binaries){
@@ -43,6 +49,32 @@ func TestMixedVersions(t *testing.T) {
 		all.Go(func() { t.Run(name, func(t *testing.T) { test(t, old, current) }) })
 	}
 	all.Wait()
+	all.Go(func() { t.Run("last release", func(t *testing.T) { testLastRelease(t, last, current) }) })
+	all.Go(func() { t.Run("rollback", func(t *testing.T) { testRollback(t, last, current) }) })
+	all.Wait()
+}
+
+// testLastRelease upgrades one cluster after the other. At each stage, both tools switch.
+func testLastRelease(t *testing.T, last, current processes.Binaries) {
+	p := newPair(t, last, last)
+	thereAndBack := func(t *testing.T) {
+		for _, tool := range []processes.Binaries{last, current} {
+			o := newOperator(t, tool)
+			wantWarning(t, p.switchOver(t, o), false)
+			p.wantStatus(t, o)
+		}
+	}
+	scene(t, "both clusters are old", thereAndBack)
+	p.upgrade(t, p.standby, current)
+	scene(t, "one cluster is new", thereAndBack)
+	scene(t, "continue after a kill", func(t *testing.T) {
+		o := newOperator(t, last)
+		p.killAfterClosing(t, o)
+		p.switchOver(t, o.with(current), unverified)
+	})
+	scene(t, "failover to the old cluster", func(t *testing.T) { p.failOver(t, current) })
+	p.upgrade(t, p.primary, current)
+	scene(t, "both clusters are new", thereAndBack)
 }
 
 // scene runs a subtest. After a failure the roles are unknown, so it ends the test.
