@@ -108,6 +108,7 @@ func runNode(c *cli.Context) (err error) {
 	defer func() { err = errors.Join(err, store.Close()) }()
 	shared, err := process.Start(process.Options{
 		Settings: conf.Memory(), WriteBytesPerSecond: uint64(conf.RocksDB.RateBytesPerSec), Logger: log,
+		LargestValue: conf.Limits().Value,
 	})
 	if err != nil {
 		return fmt.Errorf("config: %s: %w", c.String("config"), err)
@@ -149,7 +150,8 @@ func runNode(c *cli.Context) (err error) {
 		Etcd: conf.EtcdAddresses, Drivers: store.Drivers(),
 		SyncRole: syncRole(conf, shared.Parts.Changefeeds, tls, log), ProbeDisk: true, AuditFile: conf.AuditLogFile,
 		Memory: shared.Parts, Guard: shared.Guard, Gauge: shared.Gauge, EngineMemory: shared.Rocks.Use,
-		Tick: time.Duration(conf.TickMS) * time.Millisecond, ElectionTicks: conf.ElectionTick, LogDiskBytes: conf.WALMaxDiskBytes,
+		Tick: time.Duration(conf.TickMS) * time.Millisecond, ElectionTicks: conf.ElectionTick,
+		LogDiskBytes: conf.WALMaxDiskBytes,
 		Retention: partition.Retention{
 			Age: meta.RetainFor(conf.WALRetainSeconds), Bytes: conf.WALRetainBytes,
 			ConsumerAge: time.Duration(conf.WALConsumerSeconds) * time.Second, MaxBytes: conf.WALConsumerBytes,

@@ -19,9 +19,10 @@ import (
 //
 // Source: RocksDB 7.8 db/write_batch.cc. The zero Batch is empty and ready for use.
 type Batch struct {
-	rep    []byte
-	count  uint32
-	ranges bool
+	rep     []byte
+	count   uint32
+	ranges  bool
+	longest int
 }
 
 const (
@@ -56,6 +57,7 @@ func (b *Batch) Put(key, value []byte) {
 	b.grow(tagPut)
 	b.bytes(key)
 	b.bytes(value)
+	b.longest = max(b.longest, len(value))
 }
 
 // Delete removes key if it exists.
@@ -79,12 +81,15 @@ func (b *Batch) DeleteRange(start, end []byte) {
 func (b *Batch) Count() int { return int(b.count) }
 func (b *Batch) Len() int   { return len(b.rep) }
 
+// Longest is the length of the longest value.
+func (b *Batch) Longest() int { return b.longest }
+
 // DeletesRanges reports whether one of the changes is a DeleteRange.
 func (b *Batch) DeletesRanges() bool { return b.ranges }
 
 // Reset empties the batch and keeps its memory.
 func (b *Batch) Reset() {
-	b.rep, b.count, b.ranges = b.rep[:0], 0, false
+	b.rep, b.count, b.ranges, b.longest = b.rep[:0], 0, false, 0
 }
 
 // Rep returns the batch in the layout above. The slice belongs to the batch and is valid until the

@@ -31,6 +31,8 @@ type Options struct {
 	// CrashPoints keeps the state after every batch since the last flush, so that Crash can choose
 	// one of them.
 	CrashPoints bool
+	// Disk makes reads miss. It may be nil.
+	Disk *Disk
 }
 
 // Engine is an open engine in memory. It implements engine.Engine.
@@ -86,19 +88,31 @@ func (e *Engine) enter() error {
 
 func (e *Engine) leave() { e.life.RUnlock() }
 
-// Get implements engine.Reader.
-func (e *Engine) Get(dst, key []byte) ([]byte, bool, error) {
+// current returns the state of an open engine.
+func (e *Engine) current() (*node, error) {
 	if err := e.enter(); err != nil {
-		return dst, false, err
+		return nil, err
 	}
 	defer e.leave()
-	return get(e.root.Load(), dst, key)
+	return e.root.Load(), nil
 }
 
-func get(root *node, dst, key []byte) ([]byte, bool, error) {
+// Get implements engine.Reader.
+func (e *Engine) Get(dst, key []byte) ([]byte, bool, error) {
+	root, err := e.current()
+	if err != nil {
+		return dst, false, err
+	}
+	return get(root, e.options.Disk, dst, key)
+}
+
+func get(root *node, d *Disk, dst, key []byte) ([]byte, bool, error) {
 	n := root.get(key)
 	if n == nil {
 		return dst, false, nil
+	}
+	if d.lacks(n) {
+		d.load(root, &engine.Miss{Key: key}, d.Read)
 	}
 	return append(dst, n.value...), true, nil
 }
@@ -109,7 +123,7 @@ func (e *Engine) NewIterator(lower, upper []byte) (engine.Iterator, error) {
 		return nil, err
 	}
 	defer e.leave()
-	return newIterator(e.root.Load(), lower, upper, e.countView()), nil
+	return newIterator(e, e.root.Load(), lower, upper), nil
 }
 
 // countView counts an open view. The function that it returns releases the view.
@@ -138,7 +152,7 @@ func (e *Engine) Write(b *engine.Batch) error {
 	defer e.leave()
 	root := e.root.Load()
 	err := b.Each(
-		func(key, value []byte) { root = root.put(key, value) },
+		func(key, value []byte) { root = root.put(key, value); e.options.Disk.cache(key) },
 		func(key []byte) { root = root.remove(key) },
 		func(start, end []byte) { root = root.removeRange(start, end) })
 	if err != nil {

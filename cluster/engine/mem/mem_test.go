@@ -113,3 +113,14 @@ func TestFailedFlushIsFinal(t *testing.T) {
 		t.Errorf("flush after a failed flush: got %v, want %v", err, failed)
 	}
 }
+
+func TestCacher(t *testing.T) {
+	dir := t.TempDir()
+	enginetest.RunCacher(t, func() engine.Engine {
+		e, err := mem.Open(dir, mem.Options{Disk: new(mem.Disk)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return e
+	})
+}

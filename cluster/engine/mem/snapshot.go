@@ -18,14 +18,14 @@ func (s *snapshot) Get(dst, key []byte) ([]byte, bool, error) {
 	if !s.open.Load() {
 		return dst, false, engine.ErrClosed
 	}
-	return get(s.root, dst, key)
+	return get(s.root, s.engine.options.Disk, dst, key)
 }
 
 func (s *snapshot) NewIterator(lower, upper []byte) (engine.Iterator, error) {
 	if !s.open.Load() {
 		return nil, engine.ErrClosed
 	}
-	return newIterator(s.root, lower, upper, s.engine.countView()), nil
+	return newIterator(s.engine, s.root, lower, upper), nil
 }
 
 func (s *snapshot) Close() {

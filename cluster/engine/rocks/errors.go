@@ -13,6 +13,9 @@ import (
 	"github.com/zankv/zankv/cluster/engine"
 )
 
+// errMissed ends a get from the caches. It never leaves the package.
+var errMissed = errors.New("engine/rocks: missed")
+
 // fromC converts a C error text to an error and frees the text. NULL becomes nil.
 func fromC(text *C.char) error {
 	if text == nil {

@@ -9,3 +9,20 @@ func (g Gathering) Write(b *engine.Batch) error {
 	g.gathered.credit.Store(mostCredit)
 	return g.Engine.Write(b)
 }
+
+// Slowed is an engine that takes its disk for slow, for thousands of misses after each write.
+type Slowed struct{ *Engine }
+
+func Slow(e *Engine) engine.Engine {
+	l := &e.shared.latency
+	l.mu.Lock()
+	l.mu.mean = 1 << 62
+	l.mu.Unlock()
+	l.noteMiss(1, 0, 0)
+	return Slowed{e}
+}
+
+func (s Slowed) Write(b *engine.Batch) error {
+	Slow(s.Engine)
+	return s.Engine.Write(b)
+}

@@ -10,6 +10,7 @@ package rocks
 import "C"
 
 import (
+	"bytes"
 	"unsafe"
 
 	"github.com/zankv/zankv/cluster/engine"
@@ -24,21 +25,21 @@ type iterator struct {
 }
 
 // newIterator must run within a call on e, so that e can't be closed meanwhile.
-func newIterator(e *Engine, snapshot *C.rocksdb_snapshot_t, lower, upper []byte, sweep bool) engine.Iterator {
+func newIterator(e *Engine, snapshot *C.rocksdb_snapshot_t, lower, upper []byte, way C.int) *iterator {
 	e.views.Add(1)
-	fill := C.int(1)
-	if sweep {
-		fill = 0
-	}
 	return &iterator{engine: e, c: C.zankv_iterator_create(e.c, snapshot,
-		chars(lower), C.size_t(len(lower)), chars(upper), C.size_t(len(upper)), fill)}
+		chars(lower), C.size_t(len(lower)), chars(upper), C.size_t(len(upper)), way)}
 }
 
 func (it *iterator) move(move C.int, key []byte) bool {
-	reads := &it.engine.shared.reads
-	reads.enter()
-	it.valid = it.c != nil && C.zankv_iterator_move(it.c, move, chars(key), C.size_t(len(key))) != 0
-	reads.leave()
+	if it.c == nil {
+		return false
+	}
+	if it.c.cached == 0 {
+		it.engine.shared.reads.enter()
+		defer it.engine.shared.reads.leave()
+	}
+	it.valid = C.zankv_iterator_move(it.c, move, chars(key), C.size_t(len(key))) != 0
 	return it.valid
 }
 
@@ -57,8 +58,10 @@ func (it *iterator) Skip(n int64, to []byte) int64 {
 	if !it.valid {
 		return 0
 	}
-	it.engine.shared.reads.enter()
-	defer it.engine.shared.reads.leave()
+	if it.c.cached == 0 {
+		it.engine.shared.reads.enter()
+		defer it.engine.shared.reads.leave()
+	}
 	passed := int64(C.zankv_iterator_skip(it.c, C.int64_t(n), chars(to), C.size_t(len(to))))
 	it.valid = it.c.valid != 0
 	return passed
@@ -83,7 +86,42 @@ func (it *iterator) Err() error {
 	if it.c == nil {
 		return nil
 	}
+	if m := it.miss(); m != nil {
+		return m
+	}
 	return it.engine.failure("iterate", fromC(C.zankv_iterator_error(it.c)))
+}
+
+// bounds returns copies of the bounds.
+func (it *iterator) bounds() (lower, upper []byte) {
+	n := it.c.lower_length
+	both := C.GoBytes(unsafe.Pointer(it.c.bounds), C.int(n+it.c.upper_length))
+	return both[:n:n], both[n:]
+}
+
+// miss returns the rows among which the last move would have ended, or nil if it hasn't missed.
+func (it *iterator) miss() *engine.Miss {
+	if it.c == nil || it.c.missed == 0 {
+		return nil
+	}
+	m := &engine.Miss{Walk: true, Passed: int(it.c.passed)}
+	m.Lower, m.Upper = it.bounds()
+	from := C.GoBytes(unsafe.Pointer(it.c.from), C.int(it.c.from_length))
+	switch it.c.move {
+	case C.zankv_next:
+		m.Lower = append(from, 0)
+	case C.zankv_seek_ge:
+		if bytes.Compare(from, m.Lower) > 0 {
+			m.Lower = from
+		}
+	case C.zankv_last:
+		m.Reverse = true
+	case C.zankv_prev, C.zankv_seek_lt:
+		if m.Reverse = true; len(m.Upper) == 0 || bytes.Compare(from, m.Upper) < 0 {
+			m.Upper = from
+		}
+	}
+	return m
 }
 
 func (it *iterator) Close() {

@@ -20,7 +20,8 @@ const (
 func (s *Shared) tendLarge(from uint64) {
 	large := map[*Engine]bool{}
 	s.each(func(e *Engine) {
-		if e.sizesItself && e.property("live-sst-files-size") >= from {
+		size := e.property("live-sst-files-size")
+		if e.setFileBytes(fileBytes(size)); e.sizesItself && size >= from {
 			large[e] = true
 		}
 	})

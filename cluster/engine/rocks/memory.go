@@ -12,18 +12,24 @@ import (
 	"github.com/zankv/zankv/cluster/memory"
 )
 
-// Within returns the options that keep RocksDB within its parts of the memory.
-func Within(p memory.Parts) SharedOptions {
+// Within returns the options that keep RocksDB within its parts of the memory, and within some file
+// descriptors. largestValue is the most bytes that a client may store in one row.
+func Within(p memory.Parts, descriptors, largestValue int) SharedOptions {
 	o := SharedOptions{
 		BlockCacheBytes: uint64(p.BlockCache), TableBytes: uint64(p.Tables), GatheredBytes: uint64(p.Gathered),
 		MemtableBytes: min(uint64(p.Memtables/2), usualMemtables), MostMemtableBytes: uint64(p.Memtables),
+		MissesAtOnce: min(max(descriptors/4, 2), usualMisses),
 	}
 	if p.Limit.Bytes != 0 {
 		const perThread = 512 << 20 // a compaction holds a block of each input, and a block may be a large value
 		o.CompactionThreads = min(usualCompactionThreads(), int(max(1, p.Limit.Bytes/perThread)))
 		const perRead = 256 << 20 // a read holds a block, its compressed form and a copy of its value
 		o.ReadsAtOnce = int(max(2, p.Limit.Bytes/perRead))
+		const valuesPerMiss = 4 // a reader holds only the first two of them
+		perMiss := valuesPerMiss * max(largestValue, largeRead)
+		o.MissesAtOnce = min(o.MissesAtOnce, max(o.ReadsAtOnce, int(p.Limit.Bytes)/perMiss))
 	}
+	o.OpenFiles = max(descriptors-o.MissesAtOnce, 0)
 	return o
 }
 
@@ -69,12 +75,14 @@ func (e *Engine) keepMemtables(written int) error {
 	return e.flushEntered()
 }
 
-// Run keeps the indexes and filters of the open files within TableBytes, and adapts the options of large
-// databases, until ctx ends.
+// Run keeps the indexes and filters of the open files within TableBytes, adapts the options of large
+// databases, and ages the measurements of reads, until ctx ends.
 func (s *Shared) Run(ctx context.Context) {
 	for wait.For(ctx, 2*time.Second) == nil {
 		s.tendTables()
 		s.tendLarge(largeFrom)
+		s.latency.tick(time.Now())
+		s.largeRows.Add(-1)
 	}
 }
 

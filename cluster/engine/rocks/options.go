@@ -14,7 +14,7 @@ type Options struct {
 	// MemtableBytes is the size at which a memtable is flushed, unless the shared budget requires a
 	// flush earlier. If it is zero, the size follows the database's (large.go).
 	MemtableBytes uint64
-	// OpenFiles bounds the table files that are kept open; 256 if zero.
+	// OpenFiles bounds the table files that are kept open. If it is zero, the databases share a bound (files.go).
 	OpenFiles int
 	// Zstd compresses the last level, which has most of the data, with zstd instead of lz4.
 	Zstd bool
@@ -25,7 +25,6 @@ const usualMemtable, usualLevel = 16 << 20, 64 << 20
 
 func (o *Options) complete() {
 	o.MemtableBytes = cmp.Or(o.MemtableBytes, usualMemtable)
-	o.OpenFiles = cmp.Or(o.OpenFiles, 256)
 }
 
 // unnamed sets the options that have no function in the C interface: no flush at close, no resuming
@@ -44,7 +43,7 @@ func nativeOptions(o Options, s *Shared) (*grocksdb.Options, error) {
 	memtables(opts, o)
 	levels(opts, o)
 	deletions(opts)
-	files(opts, o)
+	files(opts)
 	if s.limiter != nil {
 		opts.SetRateLimiter(s.limiter)
 	}
@@ -75,7 +74,7 @@ func levels(opts *grocksdb.Options, o Options) {
 	opts.SetLevel0SlowdownWritesTrigger(20)
 	opts.SetLevel0StopWritesTrigger(36)
 	opts.SetMaxBytesForLevelBase(usualLevel)
-	opts.SetTargetFileSizeBase(16 << 20)
+	opts.SetTargetFileSizeBase(leastFile)
 	opts.SetCompression(grocksdb.LZ4Compression)
 	if o.Zstd {
 		opts.SetBottommostCompression(grocksdb.ZSTDCompression)
@@ -99,8 +98,7 @@ const (
 
 // files configures the files. Their numbers and sizes are bounded, because a node may have a
 // thousand databases. Logs and statistics that nobody reads are off.
-func files(opts *grocksdb.Options, o Options) {
-	opts.SetMaxOpenFiles(o.OpenFiles)
+func files(opts *grocksdb.Options) {
 	opts.SetMaxFileOpeningThreads(1) // RocksDB would start the others at each open, even without files
 	opts.SetAllowMmapReads(false)
 	opts.SetAllowMmapWrites(false)

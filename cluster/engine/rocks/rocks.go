@@ -15,21 +15,20 @@
 //     that error until the database is opened again. Nothing is resumed.
 //
 // Concurrency: as engine.Engine says. A get, a batch and an iterator's step each take one call into
-// C.
+// C, unless they miss the caches of a slow disk (read.go).
 //
 // Crash safety: the commit point is the return of Flush, which waits until the table file and the
 // manifest are synced.
 package rocks
 
 // #cgo LDFLAGS: -lrocksdb
-// #cgo noescape zankv_get
-// #cgo nocallback zankv_get
 // #cgo noescape zankv_write
 // #cgo nocallback zankv_write
 // #include "shim.h"
 import "C"
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -55,13 +54,15 @@ type Engine struct {
 
 	c      *C.rocksdb_t
 	health *C.zankv_health
-	read   *C.rocksdb_readoptions_t
+	read   readOptions
 	write  *C.rocksdb_writeoptions_t
 
 	gathered            gathered
 	unchecked           atomic.Int64 // bytes written since keepMemtables looked
 	sizesItself         bool         // the options name no size for the memtables
 	tablesCached, large bool         // Shared.Run owns them
+	fileBytes           uint64       // and this
+	sharedFiles         int          // its part of SharedOptions.OpenFiles
 
 	views  atomic.Int64           // open iterators and snapshots
 	failed atomic.Pointer[broken] // the first error of a Write or Flush; final
@@ -92,7 +93,7 @@ func Open(dir string, shared *Shared, options Options) (*Engine, error) {
 	if err := shared.acquire(); err != nil {
 		return nil, err
 	}
-	e := &Engine{dir: dir, shared: shared, sizesItself: options.MemtableBytes == 0}
+	e := &Engine{dir: dir, shared: shared, sizesItself: options.MemtableBytes == 0, fileBytes: leastFile}
 	if err := e.open(options); err != nil {
 		shared.release(e)
 		return nil, failure("open", dir, err)
@@ -115,6 +116,7 @@ func (e *Engine) open(options Options) error {
 	if e.opts, err = e.shared.native(options); err != nil {
 		return err
 	}
+	e.opts.SetMaxOpenFiles(cmp.Or(options.OpenFiles, e.shared.allowFiles(e)))
 	e.health = C.zankv_health_watch((*C.rocksdb_options_t)(pointer(e.opts)))
 	db, err := grocksdb.OpenDb(e.opts, e.dir)
 	if err == nil && isNew { // RocksDB syncs its files but not the entry of their directory
@@ -129,7 +131,7 @@ func (e *Engine) open(options Options) error {
 	}
 	e.db, e.c = db, (*C.rocksdb_t)(pointer(db))
 	C.zankv_health_guard(e.health, e.c)
-	e.read = C.rocksdb_readoptions_create()
+	e.read = newReadOptions(nil)
 	e.write = C.rocksdb_writeoptions_create()
 	C.rocksdb_writeoptions_disable_WAL(e.write, 1)
 	e.flush = grocksdb.NewDefaultFlushOptions()
@@ -166,45 +168,38 @@ func (e *Engine) Get(dst, key []byte) ([]byte, bool, error) {
 	return get(e, e.read, dst, key)
 }
 
-func get(e *Engine, options *C.rocksdb_readoptions_t, dst, key []byte) ([]byte, bool, error) {
-	e.shared.reads.enter()
-	defer e.shared.reads.leave()
-	free := dst[len(dst):cap(dst)]
-	v := C.zankv_get(e.c, options, chars(key), C.size_t(len(key)), chars(free), C.size_t(len(free)))
-	switch {
-	case v.error != nil:
-		return dst, false, e.failure("get", fromC(v.error))
-	case v.found == 0:
-		return dst, false, nil
-	case v.large == nil:
-		return dst[:len(dst)+int(v.length)], true, nil
+// enterView is enter for a call that opens an iterator or a snapshot.
+func (e *Engine) enterView() error {
+	if err := e.enter(); err != nil {
+		return err
 	}
-	dst = append(dst, unsafe.Slice((*byte)(unsafe.Pointer(v.large)), int(v.length))...)
-	C.zankv_free(unsafe.Pointer(v.large))
-	return dst, true, nil
+	err := e.beforeView()
+	if err != nil {
+		e.leave()
+	}
+	return err
 }
 
 // NewIterator implements engine.Reader.
 func (e *Engine) NewIterator(lower, upper []byte) (engine.Iterator, error) {
-	if err := e.enter(); err != nil {
+	if err := e.enterView(); err != nil {
 		return nil, err
 	}
 	defer e.leave()
-	if err := e.beforeView(); err != nil {
-		return nil, err
+	if weight := e.shared.latency.sample(); weight > 0 {
+		s := newSnapshot(e)
+		defer s.Close()
+		return newLoadingIterator(s, lower, upper, weight), nil
 	}
-	return newIterator(e, nil, lower, upper, false), nil
+	return newIterator(e, nil, lower, upper, C.zankv_blocking), nil
 }
 
 // NewSnapshot implements engine.Engine.
 func (e *Engine) NewSnapshot() engine.Snapshot {
-	if err := e.enter(); err != nil {
+	if err := e.enterView(); err != nil {
 		return &snapshot{unusable: err}
 	}
 	defer e.leave()
-	if err := e.beforeView(); err != nil {
-		return &snapshot{unusable: err}
-	}
 	return newSnapshot(e)
 }
 
@@ -226,6 +221,7 @@ func (e *Engine) Write(b *engine.Batch) error {
 	if err := e.keepMemtables(b.Len()); err != nil {
 		return err
 	}
+	e.shared.noteRow(b.Longest())
 	if done, err := e.gather(b); done || err != nil {
 		return err
 	}
@@ -323,7 +319,7 @@ func (e *Engine) Close() error {
 	e.life.closed = true
 	e.dropPiles()
 	e.db.Close()
-	C.rocksdb_readoptions_destroy(e.read)
+	e.read.destroy()
 	C.rocksdb_writeoptions_destroy(e.write)
 	e.flush.Destroy()
 	e.destroyOptions()

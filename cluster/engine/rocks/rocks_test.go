@@ -45,15 +45,21 @@ func crash(t testing.TB, _ engine.Engine, dir, to string, _ *rand.Rand) {
 }
 
 func TestConformance(t *testing.T) {
-	conform(t, func(e *rocks.Engine) engine.Engine { return e })
+	conform(t, 0, func(e *rocks.Engine) engine.Engine { return e })
 }
 
 func TestConformanceWhileGathering(t *testing.T) {
-	conform(t, func(e *rocks.Engine) engine.Engine { return rocks.Gathering{Engine: e} })
+	conform(t, 0, func(e *rocks.Engine) engine.Engine { return rocks.Gathering{Engine: e} })
 }
 
-func conform(t *testing.T, as func(*rocks.Engine) engine.Engine) {
-	s := shared(t, rocks.SharedOptions{})
+// The smaller cache keeps no block.
+func TestConformanceOnASlowDisk(t *testing.T) {
+	conform(t, 64<<10, rocks.Slow)
+	conform(t, 1, rocks.Slow)
+}
+
+func conform(t *testing.T, cacheBytes uint64, as func(*rocks.Engine) engine.Engine) {
+	s := shared(t, rocks.SharedOptions{BlockCacheBytes: cacheBytes})
 	enginetest.Run(t, enginetest.Target{
 		Open: func(t testing.TB, dir string) engine.Engine {
 			t.Helper()

@@ -33,15 +33,22 @@ type SharedOptions struct {
 	// and compaction threads for half the processors. RocksDB has one pool per process, sized by
 	// the largest numbers of all Shared.
 	FlushThreads, CompactionThreads int
-	// ReadsAtOnce bounds the reads that are inside RocksDB at the same time (gate.go); unlimited if zero.
+	// ReadsAtOnce bounds the reads that may load a large block at the same time (gate.go); unlimited if zero.
 	ReadsAtOnce int
+	// MissesAtOnce bounds the reads that wait for a slow disk; 128 if zero. Each takes a thread and a descriptor.
+	MissesAtOnce int
+	// OpenFiles is the number of open table files that large databases share, beyond 256 of their own.
+	OpenFiles int
 	// WriteBytesPerSecond limits the writes of flushes and compactions; unlimited if zero.
 	WriteBytesPerSecond uint64
 }
 
 const usualMemtables, usualGathered = 256 << 20, 64 << 20
 
+const usualMisses = 128
+
 func (o *SharedOptions) complete() {
+	o.MissesAtOnce = cmp.Or(o.MissesAtOnce, usualMisses)
 	o.BlockCacheBytes = cmp.Or(o.BlockCacheBytes, 128<<20)
 	o.MemtableBytes = cmp.Or(o.MemtableBytes, usualMemtables)
 	if o.GatheredBytes == 0 || o.GatheredBytes > usualGathered {
@@ -63,7 +70,12 @@ type Shared struct {
 	limiter *grocksdb.RateLimiter
 	budget  *grocksdb.WriteBufferManager
 	piles   [len(pileSizes)]atomic.Int64 // in use (gather.go)
-	reads   gate
+
+	// A read that passes both gates passes misses first.
+	misses, reads gate
+	readers       readers
+	latency       latency
+	largeRows     atomic.Int64 // positive for some ticks after a large row
 
 	tables atomic.Int64 // bytes of indexes and filters outside the cache, at the last look
 
@@ -79,6 +91,7 @@ type Shared struct {
 		open    int              // number of open databases
 		engines map[*Engine]bool // those of them that are ready
 		closed  bool
+		files   int // the sum of their sharedFiles
 		// native has RocksDB's form of the Options in use. To build that takes a tenth of an open's
 		// processor time.
 		native map[Options]*grocksdb.Options
@@ -94,6 +107,7 @@ func NewShared(options SharedOptions) *Shared {
 		env:     grocksdb.NewDefaultEnv(),
 		budget:  grocksdb.NewWriteBufferManager(int(options.MemtableBytes), false),
 	}
+	s.misses.limit(options.MissesAtOnce)
 	s.reads.limit(options.ReadsAtOnce)
 	s.mu.native, s.mu.engines = make(map[Options]*grocksdb.Options), make(map[*Engine]bool)
 	if n := options.FlushThreads; n > s.env.GetHighPriorityBackgroundThreads() {
@@ -165,6 +179,7 @@ func (s *Shared) release(e *Engine) {
 	defer s.mu.Unlock()
 	delete(s.mu.engines, e)
 	s.mu.open--
+	s.mu.files -= e.sharedFiles
 }
 
 // Close frees the shared resources. It returns ErrInUse while a database is open.
@@ -184,6 +199,7 @@ func (s *Shared) Close() error {
 	if s.limiter != nil {
 		s.limiter.Destroy()
 	}
+	s.readers.close()
 	s.budget.Destroy()
 	s.cache.Destroy()
 	s.env.Destroy()

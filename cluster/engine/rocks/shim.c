@@ -62,18 +62,35 @@ char* zankv_health_error(zankv_health* health) {
   return error == NULL ? NULL : strdup(error);
 }
 
+rocksdb_readoptions_t* zankv_read_options(const rocksdb_snapshot_t* snapshot, int way) {
+  enum { block_cache_tier = 1 };  // RocksDB's kBlockCacheTier
+  rocksdb_readoptions_t* options = rocksdb_readoptions_create();
+  rocksdb_readoptions_set_fill_cache(options, way != zankv_sweeping);
+  if (way == zankv_cached) rocksdb_readoptions_set_read_tier(options, block_cache_tier);
+  if (snapshot != NULL) rocksdb_readoptions_set_snapshot(options, snapshot);
+  return options;
+}
+
+// Reports whether an error, which may be NULL, says that a read would need the disk.
+static int is_miss(const char* error) {
+  static const char incomplete[] = "Result incomplete";
+  return error != NULL && strncmp(error, incomplete, sizeof incomplete - 1) == 0;
+}
+
 zankv_value zankv_get(rocksdb_t* db, const rocksdb_readoptions_t* options, const char* key, size_t key_length, char* dst,
-                      size_t capacity) {
-  zankv_value out = {NULL, NULL, 0, 0};
+                      size_t capacity, size_t most) {
+  zankv_value out = {NULL, NULL, 0, 0, 0};
   rocksdb_pinnableslice_t* pinned = rocksdb_get_pinned(db, options, key, key_length, &out.error);
+  if (is_miss(out.error)) {
+    free(out.error);
+    return (zankv_value){.missed = 1};
+  }
   if (pinned == NULL) return out;
   const char* value = rocksdb_pinnableslice_value(pinned, &out.length);
   out.found = 1;
-  if (out.length <= capacity) {
-    if (out.length > 0) memcpy(dst, value, out.length);
-  } else {
-    out.large = malloc(out.length);
-    memcpy(out.large, value, out.length);
+  if (out.length > 0 && out.length <= most) {
+    if (out.length > capacity) dst = out.large = malloc(out.length);
+    memcpy(dst, value, out.length);
   }
   rocksdb_pinnableslice_destroy(pinned);
   return out;
@@ -92,11 +109,12 @@ char* zankv_write(rocksdb_t* db, const rocksdb_writeoptions_t* options, zankv_he
 }
 
 zankv_iterator* zankv_iterator_create(rocksdb_t* db, const rocksdb_snapshot_t* snapshot, const char* lower, size_t lower_length,
-                                      const char* upper, size_t upper_length, int fill_cache) {
+                                      const char* upper, size_t upper_length, int way) {
   zankv_iterator* it = calloc(1, sizeof(zankv_iterator));
-  it->options = rocksdb_readoptions_create();
-  rocksdb_readoptions_set_fill_cache(it->options, fill_cache != 0);
-  if (snapshot != NULL) rocksdb_readoptions_set_snapshot(it->options, snapshot);
+  it->options = zankv_read_options(snapshot, way);
+  it->cached = way == zankv_cached;
+  it->lower_length = lower_length;
+  it->upper_length = upper_length;
   it->bounds = malloc(lower_length + upper_length + 1);
   if (lower_length > 0) {
     memcpy(it->bounds, lower, lower_length);
@@ -137,9 +155,33 @@ static int64_t deleted_on_thread(const zankv_iterator* it) {
   return (int64_t)deleted;
 }
 
+static void note_move(zankv_iterator* it, int move, const char* key, size_t key_length) {
+  if (!it->cached) return;
+  if (move == zankv_next || move == zankv_prev) {
+    size_t value_length;
+    key = rocksdb_iter_key(it->iterator, &key_length);
+    rocksdb_iter_value(it->iterator, &value_length);
+    it->passed += key_length + value_length;
+  }
+  if (key_length > it->from_capacity) {
+    free(it->from);
+    it->from_capacity = 2 * key_length;
+    it->from = malloc(it->from_capacity);
+  }
+  if (key_length > 0) memcpy(it->from, key, key_length);
+  it->from_length = key_length;
+  it->move = move;
+}
+
 static int end_move(zankv_iterator* it, int64_t deleted_before) {
   it->deleted += deleted_on_thread(it) - deleted_before;
   it->valid = rocksdb_iter_valid(it->iterator);
+  it->missed = 0;
+  if (!it->valid && it->cached) {
+    char* error = zankv_iterator_error(it);
+    it->missed = is_miss(error);
+    free(error);
+  }
   if (!it->valid) return 0;
   it->key = rocksdb_iter_key(it->iterator, &it->key_length);
   it->value = rocksdb_iter_value(it->iterator, &it->value_length);
@@ -149,6 +191,7 @@ static int end_move(zankv_iterator* it, int64_t deleted_before) {
 int zankv_iterator_move(zankv_iterator* it, int move, const char* key, size_t key_length) {
   const int64_t deleted = deleted_on_thread(it);
   if (key == NULL) key = "";
+  note_move(it, move, key, key_length);
   switch (move) {
     case zankv_first: rocksdb_iter_seek_to_first(it->iterator); break;
     case zankv_last: rocksdb_iter_seek_to_last(it->iterator); break;
@@ -172,6 +215,7 @@ int64_t zankv_iterator_skip(zankv_iterator* it, int64_t n, const char* to, size_
       const int order = compare(key, length, to, to_length);
       if (back ? order <= 0 : order >= 0) break;
     }
+    note_move(it, back ? zankv_prev : zankv_next, NULL, 0);
     if (back) {
       rocksdb_iter_prev(it->iterator);
     } else {
@@ -192,5 +236,6 @@ void zankv_iterator_destroy(zankv_iterator* it) {
   rocksdb_iter_destroy(it->iterator);
   rocksdb_readoptions_destroy(it->options);
   free(it->bounds);
+  free(it->from);
   free(it);
 }

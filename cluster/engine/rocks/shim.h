@@ -27,6 +27,12 @@ void zankv_health_destroy(zankv_health* health);
 // Returns a copy of the first background error, which the caller frees, or NULL.
 char* zankv_health_error(zankv_health* health);
 
+// The ways to read: from the disk if necessary, the same without filling the cache, or from the caches alone.
+enum { zankv_blocking = 1, zankv_sweeping = 2, zankv_cached = 3 };
+
+// snapshot may be NULL.
+rocksdb_readoptions_t* zankv_read_options(const rocksdb_snapshot_t* snapshot, int way);
+
 // The result of a get. If the value fits into dst, it was copied there and large is NULL. Otherwise
 // large holds length bytes, which the caller frees with zankv_free. found is 0 for an absent key.
 typedef struct {
@@ -34,9 +40,11 @@ typedef struct {
   char* large;
   size_t length;
   int found;
+  int missed;  // 1 if the caches alone can't tell
 } zankv_value;
+// Of a value that is longer than most, it returns only the length.
 zankv_value zankv_get(rocksdb_t* db, const rocksdb_readoptions_t* options, const char* key, size_t key_length, char* dst,
-                      size_t capacity);
+                      size_t capacity, size_t most);
 
 // Applies a batch. Returns NULL or the error. After a background error it returns that error and
 // writes nothing.
@@ -51,13 +59,19 @@ typedef struct {
   rocksdb_iterator_t* iterator;
   rocksdb_readoptions_t* options;
   char* bounds;
+  size_t lower_length, upper_length;
   int valid;        // 1 if it stands on a key
   int counting;     // 1 if the moves add to deleted
   int64_t deleted;  // the deleted rows that the moves have passed over
+  // An iterator of the way zankv_cached notes each move, so that it can be finished after a miss.
+  int cached, missed, move;
+  char* from;  // the key of a seek, or the one that a step has left
+  size_t from_length, from_capacity;
+  size_t passed;  // the bytes of the rows that steps have left
 } zankv_iterator;
 // A bound of length 0 is open.
 zankv_iterator* zankv_iterator_create(rocksdb_t* db, const rocksdb_snapshot_t* snapshot, const char* lower, size_t lower_length,
-                                      const char* upper, size_t upper_length, int fill_cache);
+                                      const char* upper, size_t upper_length, int way);
 // The moves. zankv_iterator_move returns 1 if the iterator then stands on a key.
 enum { zankv_first = 1, zankv_last = 2, zankv_next = 3, zankv_prev = 4, zankv_seek_ge = 5, zankv_seek_lt = 6 };
 int zankv_iterator_move(zankv_iterator* it, int move, const char* key, size_t key_length);

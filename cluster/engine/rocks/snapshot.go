@@ -5,6 +5,7 @@ import "C"
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/zankv/zankv/cluster/engine"
 )
@@ -15,25 +16,28 @@ import (
 type snapshot struct {
 	engine *Engine
 	// reads hold it, so that a concurrent Close can't free memory that they use
-	life    sync.RWMutex
-	c       *C.rocksdb_snapshot_t
-	options *C.rocksdb_readoptions_t
-	sweep   bool
-	// unusable is the error of all reads while c is nil.
+	life        sync.RWMutex
+	c           *C.rocksdb_snapshot_t
+	options     readOptions
+	open, sweep bool
+	// users counts the snapshot while it is open, and its loadingIterators. The last one frees c.
+	users atomic.Int32
+	// unusable is the error of all reads unless the snapshot is open.
 	unusable error
 }
 
 func newSnapshot(e *Engine) *snapshot {
 	e.views.Add(1)
-	s := &snapshot{engine: e, c: C.rocksdb_create_snapshot(e.c), options: C.rocksdb_readoptions_create(), unusable: engine.ErrClosed}
-	C.rocksdb_readoptions_set_snapshot(s.options, s.c)
+	s := &snapshot{engine: e, c: C.rocksdb_create_snapshot(e.c), open: true, unusable: engine.ErrClosed}
+	s.options = newReadOptions(s.c)
+	s.users.Store(1)
 	return s
 }
 
 func (s *snapshot) Get(dst, key []byte) ([]byte, bool, error) {
 	s.life.RLock()
 	defer s.life.RUnlock()
-	if s.c == nil {
+	if !s.open {
 		return dst, false, s.unusable
 	}
 	return get(s.engine, s.options, dst, key)
@@ -42,10 +46,16 @@ func (s *snapshot) Get(dst, key []byte) ([]byte, bool, error) {
 func (s *snapshot) NewIterator(lower, upper []byte) (engine.Iterator, error) {
 	s.life.RLock()
 	defer s.life.RUnlock()
-	if s.c == nil {
+	if !s.open {
 		return nil, s.unusable
 	}
-	return newIterator(s.engine, s.c, lower, upper, s.sweep), nil
+	if s.sweep {
+		return newIterator(s.engine, s.c, lower, upper, C.zankv_sweeping), nil
+	}
+	if weight := s.engine.shared.latency.sample(); weight > 0 {
+		return newLoadingIterator(s, lower, upper, weight), nil
+	}
+	return newIterator(s.engine, s.c, lower, upper, C.zankv_blocking), nil
 }
 
 // Sweep implements engine.Sweeper.
@@ -54,11 +64,17 @@ func (s *snapshot) Sweep() { s.sweep = true }
 func (s *snapshot) Close() {
 	s.life.Lock()
 	defer s.life.Unlock()
-	if s.c == nil {
+	if !s.open {
 		return
 	}
-	C.rocksdb_readoptions_destroy(s.options)
-	C.rocksdb_release_snapshot(s.engine.c, s.c)
-	s.c, s.options = nil, nil
+	s.open = false
+	s.options.destroy()
+	s.release()
 	s.engine.views.Add(-1)
+}
+
+func (s *snapshot) release() {
+	if s.users.Add(-1) == 0 {
+		C.rocksdb_release_snapshot(s.engine.c, s.c)
+	}
 }

@@ -3,10 +3,13 @@
 package process
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
+	"syscall"
 
+	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/script"
 	"github.com/zankv/zankv/cluster/engine/rocks"
 	"github.com/zankv/zankv/cluster/memory"
@@ -18,6 +21,8 @@ type Options struct {
 	// Guest says that the process belongs to another program. Then the nodes keep to their parts, but
 	// Go's memory limit and the bound of all scripts stay as they are.
 	Guest bool
+	// LargestValue is max_value_bytes; 0 means its default.
+	LargestValue int
 	// MemtableBytes and WriteBytesPerSecond are those of rocks.SharedOptions, unless they are 0.
 	MemtableBytes, WriteBytesPerSecond uint64
 	Logger                             *slog.Logger
@@ -43,7 +48,7 @@ func Start(o Options) (*Memory, error) {
 	for _, w := range warnings {
 		o.Logger.Warn("the settings don't fit the memory", "problem", w)
 	}
-	engine := rocks.Within(parts)
+	engine := rocks.Within(parts, engineDescriptors(), cmp.Or(o.LargestValue, command.DefaultLimits.Value))
 	engine.WriteBytesPerSecond = o.WriteBytesPerSecond
 	if o.MemtableBytes != 0 {
 		engine.MemtableBytes, engine.MostMemtableBytes = o.MemtableBytes, max(engine.MostMemtableBytes, 2*o.MemtableBytes)
@@ -62,6 +67,13 @@ func Start(o Options) (*Memory, error) {
 		m.running.Go(func() { m.Guard.Run(ctx) })
 	}
 	return m, nil
+}
+
+// engineDescriptors returns the file descriptors that a node's connections and its log leave: an eighth.
+func engineDescriptors() int {
+	limit := syscall.Rlimit{Cur: 1024}
+	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) // the node warns of an error
+	return int(min(limit.Cur, 1<<24) / 8)
 }
 
 // Close ends the watch and frees RocksDB's resources. Close the nodes first.
