@@ -75,7 +75,11 @@ func (c *Context) addBodies(v IndexView, q *index.Query, share index.Share, a *i
 	if q.Index.JSON && q.Content == index.Everything && q.Sort >= 0 && q.Index.Fields[q.Sort].Name != "$" {
 		w.sortPath, _ = jsondoc.ParsePath(q.Index.Fields[q.Sort].Source) // the definition is valid
 	}
-	for i := max(share.Skip, 0); i < len(a.Hits); i++ {
+	first := max(share.Skip, 0)
+	for i := first; i < len(a.Hits); i++ {
+		if q.Content != index.NoContent {
+			v.PreloadHits(i-first, a.Hits[first:])
+		}
 		w.body.Buf = w.body.Buf[:0]
 		err := w.hit(&a.Hits[i])
 		if err == nil {

@@ -15,6 +15,8 @@ type IndexView interface {
 	Search(q *index.Query, share index.Share, now int64) (index.Answer, error)
 	// IndexStatus describes an index, and counts about so many rows of it.
 	IndexStatus(name string, rows, now int64) (index.Status, error)
+	// PreloadHits is called before the content of each hit is read, in order.
+	PreloadHits(i int, hits []index.Hit)
 	// Elapsed returns the time since the evaluation began.
 	Elapsed() time.Duration
 }

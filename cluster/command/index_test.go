@@ -21,6 +21,8 @@ type foundKeys struct {
 	resp3   bool
 }
 
+func (*foundKeys) PreloadHits(int, []index.Hit) {}
+
 // newFoundKeys has two hashes and a document. At time 1010, the field gone of u:1 has expired.
 func newFoundKeys(t *testing.T, keys ...string) *foundKeys {
 	e := commandtest.NewExecutor(func() int64 { return 1000 }, func(problem string) { t.Error(problem) })

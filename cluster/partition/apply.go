@@ -45,6 +45,8 @@ type applier struct {
 	building  pacer
 	copies    copies
 
+	cleaningReads, buildingReads backgroundReads
+
 	compaction compaction
 
 	// Any goroutine may use the following fields without a lock.
@@ -53,7 +55,7 @@ type applier struct {
 	history        atomic.Uint64 // the id of the state's history; 0 while the store is late
 	readable       atomic.Uint64 // index up to which reads may find entries; ahead of applied while they are written
 	appliedWaiters waiters
-	lastStore      atomic.Pointer[store.Store] // only for Prefetch: it may be closed
+	lastStore      atomic.Pointer[store.Store] // only for Prefetch and preloading: it may be closed
 	backlog        atomic.Int64                // bytes of committed entries that aren't applied
 	flushed        atomic.Uint64               // index up to which the store is durable
 	flushing       atomic.Bool
@@ -63,7 +65,7 @@ type applier struct {
 	readers        stateReaders
 	start          startState
 	demand         demand
-	warmer         warmer
+	uncached       atomic.Bool // the cache of rows has missed before the last tick
 	calls          storeCalls
 	done           chan struct{} // closed when nothing more will be applied
 }
@@ -265,6 +267,7 @@ func (a *applier) replace(next func() (engine.Engine, error)) error {
 
 // release ends everything that depends on the store. The caller holds the state lock.
 func (a *applier) release() error {
+	a.store.StopJobs()
 	a.readers.end()
 	a.start.drop(0)
 	a.store.DropRankings()

@@ -16,16 +16,20 @@ const (
 
 // cleanUp runs a slice if one is due and there are rows to remove.
 func (a *applier) cleanUp() error {
-	if !a.store.CleanDue() {
+	if !a.store.CleanDue() || a.cleaningReads.loading {
+		a.cleaningReads.idle()
 		return nil
 	}
 	start := time.Now()
 	if !a.cleaning.due(start) {
 		return nil
 	}
-	for more := true; more && time.Since(start) < cleanSlice; {
-		var err error
-		if more, err = a.store.Clean(cleanRows); err != nil {
+	clean := func() error {
+		_, err := a.store.Clean(cleanRows)
+		return err
+	}
+	for a.store.CleanDue() && !a.cleaningReads.loading && time.Since(start) < cleanSlice {
+		if _, err := a.cleaningReads.try(a, clean); err != nil {
 			return fmt.Errorf("partition %s: %w", a.name, err)
 		}
 	}

@@ -99,7 +99,7 @@ func (c *cluster) someone(r *rand.Rand, req *command.Request, meanwhile func(*Re
 // Producers push, and consumers wait, time out or are unblocked, while leaders change, nodes crash
 // and the network is cut. No item may be lost or popped twice.
 func TestBlockingPopsLoseNothing(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	alsoWithMisses(t, func(t *testing.T) {
 		seed := testkit.Seed(t)
 		c := newCluster(t, 3, func(o *Options) { o.ProposalTimeout = 300 * time.Millisecond })
 		g := &ledger{t: t, pushed: map[string]command.Outcome{}, popped: map[string]int{}, ends: map[string]int{}}

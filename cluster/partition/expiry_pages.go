@@ -60,14 +60,14 @@ func (w *wiring) inPages() bool {
 	return s.LocalDeletion && s.EventFormat >= event.ExpiredFormat
 }
 
-// expirePage proposes a page if one is due. wall is the partition's time in ms.
-func (e *expirer) expirePage(wall int64) error {
+// expirePage proposes a page if one is due, of keys that have expired by until. wall is the partition's time in ms.
+func (e *expirer) expirePage(until, wall int64) error {
 	p, s, now := &e.pages, e.applier.store, time.Now()
 	owed := s.Expiries() - min(p.matched, s.Expiries()) // a snapshot resets the count
 	if e.more = e.flights.page != nil || owed < pageKeys && now.Before(p.turn); e.more {
 		return nil
 	}
-	want := store.Pick{Keys: int(min(max(owed, pageKeys), pageMost)), Until: e.peers.ExpiryCutoff(wall)}
+	want := store.Pick{Keys: int(min(max(owed, pageKeys), pageMost)), Until: until}
 	due, err := e.pageDue(want.Until, wall)
 	var keys [][]byte
 	if due {
@@ -129,7 +129,7 @@ func (e *expirer) proposePage(want store.Pick) (keys [][]byte, err error) {
 	e.proposer.takeBackOffer()
 	e.proposer.closeBatch()
 	b := e.evaluator.openBatch()
-	b.ev.Format, b.expired = event.ExpiredFormat, keys
+	b.ev.Format, b.expired, b.preloaded = event.ExpiredFormat, keys, e.keyRound.job.Detach()
 	b.Put(change)
 	for _, key := range keys {
 		f.keys[asString(key)] = flightKey{batch: b}

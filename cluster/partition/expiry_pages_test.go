@@ -202,7 +202,7 @@ func TestReplicasExpireAlike(t *testing.T) {
 	t.Parallel()
 	for name, local := range map[string]bool{"consistency_deletion": false, "local_deletion": true} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, func(t *testing.T) { expireUnderFaults(t, local) })
+			alsoWithMisses(t, func(t *testing.T) { expireUnderFaults(t, local) })
 		})
 	}
 }

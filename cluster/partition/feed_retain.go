@@ -59,6 +59,7 @@ type retainer struct {
 	lastRetain time.Time
 	// lastUnblocked is the last time at which the cap didn't wait for uncommitted entries.
 	lastUnblocked time.Time
+	reads         backgroundReads
 }
 
 // retain truncates entries that nobody needs, and flushes the store when the log waits for that.
@@ -76,7 +77,12 @@ func (rt *retainer) retain(now time.Time) error {
 	if now.Sub(rt.lastRetain) < retainEvery && inTheWay == 0 {
 		return nil
 	}
-	rt.lastRetain = now
+	if inTheWay == 0 {
+		if done, err := rt.reads.try(rt.applier, rt.applier.store.TouchRetained); !done || err != nil {
+			return err
+		}
+	}
+	rt.lastRetain, rt.reads.waits = now, false
 	demand, err := rt.holds.update(now, stats.Bytes, stats.Appended)
 	if err != nil {
 		return err

@@ -39,7 +39,7 @@ func TestFullSync(t *testing.T) {
 	t.Parallel()
 	for _, shape := range [][2]int{{1, 1}, {4, 8}, {8, 3}} {
 		t.Run(fmt.Sprint(shape[0], " to ", shape[1]), func(t *testing.T) {
-			inBubble(t, func(t *testing.T) {
+			alsoWithMisses(t, func(t *testing.T) {
 				draw := seeded(t)
 				a := newSide(t, "dc-a", shape[0], 1)
 				b := newSide(t, "dc-b", shape[1], 1)

@@ -30,6 +30,7 @@ type copies struct {
 	split *store.Split
 	into  store.Partitioning
 	pace  pacer
+	reads backgroundReads
 	// progress is the last estimate. The next one is due at estimateAt.
 	progress   float64
 	estimateAt time.Time
@@ -140,11 +141,11 @@ func (g Growth) Copies() (s CopyState) {
 // copyRows runs a slice if one is due.
 func (a *applier) copyRows() {
 	c := &a.copies
-	if c.split == nil || !c.split.Due() {
+	if c.split == nil || !c.split.Due() || c.reads.loading {
 		return
 	}
 	if start := time.Now(); c.pace.due(start) {
-		c.split.Step(splitRows)
+		_, _ = c.reads.try(a, func() error { return c.split.Step(splitRows) }) // the split keeps its errors
 		now := time.Now()
 		c.pace.pause(a.opts.BuildPace.after(sliceWeight*now.Sub(start), now), c.split.Due())
 	}

@@ -47,6 +47,27 @@ func inBubble(t *testing.T, test func(t *testing.T)) {
 	testkit.Bubble(t, test)
 }
 
+// disks has the *mem.Disk of each *testing.T that has one.
+var disks sync.Map
+
+// onDisk gives the clusters that a test makes from here on a slow disk, and no cache of rows.
+func onDisk(t *testing.T, disk *mem.Disk) {
+	disks.Store(t, disk)
+	t.Cleanup(func() { disks.Delete(t) })
+}
+
+// alsoWithMisses is inBubble, and runs the test once more while reads miss at random.
+func alsoWithMisses(t *testing.T, test func(t *testing.T)) {
+	t.Parallel()
+	t.Run("cached", func(t *testing.T) { inBubble(t, test) })
+	t.Run("misses", func(t *testing.T) {
+		inBubble(t, func(t *testing.T) {
+			onDisk(t, &mem.Disk{Load: latency / 2, Chance: 0.2, Seed: testkit.Seed(t)})
+			test(t)
+		})
+	})
+}
+
 // pause lets ms milliseconds of virtual time pass.
 func pause(ms int) { time.Sleep(time.Duration(ms) * time.Millisecond) }
 
@@ -101,6 +122,7 @@ type cluster struct {
 	network *memnet.Network
 	members []*member
 	tune    func(*Options)
+	disk    *mem.Disk // see onDisk
 	// cuts holds the pairs [2]transport.NodeID{from, to} whose messages are lost.
 	cuts sync.Map
 	lose atomic.Pointer[func(*raftpb.Message) bool] // if set, returns true for each message to lose
@@ -139,6 +161,9 @@ func newCluster(t *testing.T, size int, tune func(*Options)) *cluster {
 func newGrowingCluster(t *testing.T, first, size int, tune func(*Options)) *cluster {
 	t.Helper()
 	c := &cluster{t: t, network: memnet.New(), tune: tune}
+	if disk, ok := disks.Load(t); ok {
+		c.disk = disk.(*mem.Disk)
+	}
 	for i := range size {
 		c.members = append(c.members, &member{t: t, c: c, id: transport.NodeID(i + 1), raft: uint64(i + 1), dir: t.TempDir(), joins: i >= first})
 	}
@@ -217,6 +242,9 @@ func (m *member) start() {
 		Cache: store.NewCache(1<<20, 0), Log: m.log, Node: m.node, Logger: logger,
 		Fatal: func(err error) { m.t.Errorf("node %d: %v", m.id, err) }, Settings: Settings{EventFormat: event.ImportFormat}, StoreTurns: always,
 	}
+	if m.c.disk != nil {
+		opts.Cache = store.NewCache(-1, 0)
+	}
 	if m.c.tune != nil {
 		m.c.tune(&opts)
 	}
@@ -240,7 +268,7 @@ func (c *cluster) group(joins bool) (members map[uint64]transport.NodeID, voters
 }
 
 func (m *member) openEngine(dir string) (engine.Engine, error) {
-	e, err := mem.Open(dir, mem.Options{CrashPoints: true})
+	e, err := mem.Open(dir, mem.Options{CrashPoints: true, Disk: m.c.disk})
 	if err == nil && filepath.Base(dir) == storeDir {
 		m.engine.Store(e)
 	}

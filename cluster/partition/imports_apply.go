@@ -10,6 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/engine/preload"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -52,6 +53,7 @@ func (m Import) Apply(ctx context.Context, in *ImportBatch) (out ImportResult, e
 	if m.r.group.Space() != multiraft.SpaceEnough {
 		return out, fmt.Errorf("%w: %s", ErrUnknownOutcome, m.r.spaceText()) // the importer tries again
 	}
+	defer m.preload(in).Release()
 	err = m.run(ctx, barrierTask, func(mark store.ImportMark, req *command.Request) (err error) {
 		if err := ownedBy(mark, in.Owner); err != nil {
 			return err
@@ -70,6 +72,25 @@ func (m Import) Apply(ctx context.Context, in *ImportBatch) (out ImportResult, e
 		return err
 	})
 	return out, err
+}
+
+// preload loads the rows of a batch's commands. The caller releases the job.
+func (m Import) preload(in *ImportBatch) *preload.Job {
+	if !m.r.SlowDisk() {
+		return nil
+	}
+	var commands []command.Queued
+	limits := cmp.Or(m.r.opts.Limits, &command.DefaultLimits)
+	for i := range in.Units {
+		for _, args := range in.Units[i].Commands {
+			if spec, problem := command.ResolveReplayed(args, limits); problem == "" {
+				commands = append(commands, command.Queued{Spec: spec, Args: args})
+			}
+		}
+	}
+	r := m.r.newRehearsal(rehearsedWalk)
+	r.ctx.NoExpiry = true
+	return m.r.preload(func(rows *store.Snapshot) { r.run(rows, commands) })
 }
 
 // importEvent evaluates units into the open batch.

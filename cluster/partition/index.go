@@ -67,6 +67,11 @@ func (v *indexView) Search(q *index.Query, share index.Share, now int64) (index.
 	})
 }
 
+// PreloadHits implements command.IndexView.
+func (v *indexView) PreloadHits(i int, hits []index.Hit) {
+	v.snap.PreloadAhead(i, len(hits), func(rows *store.Snapshot, i int) { rows.TouchKey(hits[i].Key) })
+}
+
 // IndexStatus implements command.IndexView.
 func (v *indexView) IndexStatus(name string, rows, now int64) (index.Status, error) {
 	return v.snap.IndexStatus(name, rows, now)

@@ -55,14 +55,14 @@ func (p *BuildPace) after(took time.Duration, now time.Time) time.Duration {
 
 // buildIndexes runs a slice if one is due and an index isn't built.
 func (a *applier) buildIndexes() error {
-	if a.logOnly || !a.store.BuildDue() {
+	if a.logOnly || !a.store.BuildDue() || a.buildingReads.loading {
 		return nil
 	}
 	start := time.Now()
 	if !a.building.due(start) {
 		return nil
 	}
-	if err := a.store.BuildIndexes(buildKeys); err != nil {
+	if _, err := a.buildingReads.try(a, func() error { return a.store.BuildIndexes(buildKeys) }); err != nil {
 		return fmt.Errorf("partition %s: %w", a.name, err)
 	}
 	now := time.Now()

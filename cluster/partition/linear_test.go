@@ -211,7 +211,7 @@ func (c *cluster) troubleAmong(members []*member, r *rand.Rand) string {
 // Eight clients use three keys while leaders change, nodes crash and the network is cut. One order
 // of all commands must explain all replies, and all replicas must end up equal.
 func TestLinearizable(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	alsoWithMisses(t, func(t *testing.T) {
 		seed := testkit.Seed(t)
 		c := newCluster(t, 3, func(o *Options) { o.ProposalTimeout = 300 * time.Millisecond })
 		h, began := &history{}, time.Now()

@@ -20,6 +20,8 @@ type reader struct {
 // run evaluates the command, on a snapshot if asked.
 func (rd *reader) run(snapshot bool) error {
 	if snapshot {
+		moment, still := rd.view.store.Moment()
+		rd.view.moment, rd.view.current = moment, still && rd.ctx.Spec.Scope == command.ScopeKeys
 		rd.view.snap = rd.view.store.Snapshot()
 		defer func() {
 			rd.view.snap.Close()
@@ -65,6 +67,7 @@ func (r *Replica) Read(req *command.Request) bool {
 // readApplied is Read for a request that may be answered from applied state.
 func (r *Replica) readApplied(req *command.Request) bool {
 	r.demand.note()
+	defer r.preloadRead(req).Release()
 	r.hold()
 	defer r.state.RUnlock()
 	if r.store == nil {
@@ -104,7 +107,9 @@ func (r *Replica) readApplied(req *command.Request) bool {
 		req.Reply.Rewind(n)
 		err = rd.run(true)
 	}
-	r.figures.countLookups(c)
+	var found lookups
+	found.take(c)
+	r.figures.countLookups(found)
 	// a part is sent: the reply can't be completed or taken back
 	if err != nil && req.Reply.Spilled() {
 		req.Reply.Buf = req.Reply.Buf[:0]

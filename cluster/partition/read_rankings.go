@@ -36,7 +36,7 @@ func (r ranker) scores(key []byte, m *event.Meta, read func() error) error {
 	began := time.Now()
 	err := read()
 	if took := time.Since(began); took >= slowRead {
-		r.want(key, m, store.ForScores, took >= urgentRead)
+		r.want(key, m, store.ForScores, took >= urgentRead && !r.store.SlowDisk()) // there any miss takes as long
 	}
 	return err
 }
@@ -70,10 +70,16 @@ func (v *flightView) Sampler(key []byte, m *event.Meta) store.Sample {
 	from := v.elements(key)
 	sample := from.Sampler(key, m)
 	if sample == nil && m.Count >= leastSampled {
-		v.eval.applier.store.RankForSamples(key, m)
+		if err := v.eval.applier.store.RankForSamples(key, m); err != nil {
+			return failingSample(err)
+		}
 		sample = from.Sampler(key, m)
 	}
 	return sample
+}
+
+func failingSample(err error) store.Sample {
+	return func(func(uint64) uint64, func([]byte, *command.Element)) error { return err }
 }
 
 // Scores implements command.View.

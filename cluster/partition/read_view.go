@@ -14,6 +14,10 @@ type stateView struct {
 	applier *applier
 	store   *store.Store
 	snap    *store.Snapshot
+	// While current is true, nothing was committed since the moment before the snapshot. The cache of rows then
+	// answers for the snapshot.
+	moment  uint64
+	current bool
 	buf     []byte
 }
 
@@ -23,11 +27,14 @@ var errTorn = errors.New("partition: the key changed while it was read")
 
 // Meta implements command.View.
 func (v *stateView) Meta(key []byte) (m event.Meta, ok bool, err error) {
-	if v.snap != nil {
-		m, v.buf, ok, err = v.snap.Meta(v.buf[:0], key)
-	} else {
+	if v.snap == nil || v.current {
 		m, v.buf, ok, err = v.store.LoadMeta(v.buf[:0], key)
+		if v.snap == nil || v.store.Unchanged(v.moment) {
+			return m, ok, err
+		}
+		v.current = false
 	}
+	m, v.buf, ok, err = v.snap.Meta(v.buf[:0], key)
 	return m, ok, err
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/engine/preload"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition/intake"
 	"github.com/zankv/zankv/cluster/store"
@@ -74,6 +75,17 @@ func (c receiverCore) end(l *lane, req *command.Request, ending intake.Ending, e
 
 // Read implements Tasks.
 func (c receiverCore) Read(f func(*store.Store) error) error { return c.r.read(f) }
+
+// SlowDisk implements Tasks.
+func (c receiverCore) SlowDisk() bool { return c.r.SlowDisk() }
+
+// Preload implements Tasks.
+func (c receiverCore) Preload(rehearse func(*store.Snapshot)) *preload.Job {
+	return c.r.preload(rehearse)
+}
+
+// LogsOldValues implements Tasks.
+func (c receiverCore) LogsOldValues() bool { return c.r.oldValues.Load() }
 
 // Leading implements Tasks.
 func (c receiverCore) Leading() bool { return c.r.Leading() }

@@ -85,6 +85,9 @@ func newReplica(opts Options) *Replica {
 	r.lead = leader{
 		wiring: w, applier: a, flights: f, proposer: p, evaluator: r.evaluator, replies: &r.replies,
 		returning: &r.returning, reading: make(chan struct{}, 1), settle: r.settle, tenure: newTenure(),
+		misses: missLoader{
+			applier: a, evaluator: r.evaluator, spare: new(laneReads), loaded: func() { r.lead.retry = true },
+		},
 	}
 	r.expirer = expirer{wiring: w, applier: a, flights: f, proposer: p, evaluator: r.evaluator, lead: &r.lead}
 	r.snapshots = snapshots{wiring: w, applier: a}
@@ -230,6 +233,9 @@ func (r *Replica) Close() error {
 	close(r.stop)
 	<-r.done
 	r.tellAllChanged()
+	if s := r.lastStore.Load(); s != nil {
+		s.StopJobs()
+	}
 	r.tasks.Wait()
 	if cerr := r.applier.close(); err == nil {
 		err = cerr

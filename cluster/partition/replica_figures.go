@@ -33,18 +33,24 @@ func (r *Replica) ResetFigures() {
 // Database returns the number under which clients select the namespace.
 func (r *Replica) Database() int { return r.opts.Database }
 
-// countLookups counts the keys that an evaluation has looked up, if the command only reads, and clears them in
-// the context.
-func (f *figures) countLookups(c *command.Context) {
+// lookups counts the keys that reads have found, and those that they haven't.
+type lookups struct{ hits, misses uint64 }
+
+// take moves the counts of an evaluation here. As in Redis, those of writes are dropped.
+func (l *lookups) take(c *command.Context) {
 	if c.Spec.Flags&command.ReadOnly != 0 {
-		if c.Hits > 0 {
-			f.hits.Add(c.Hits)
-		}
-		if c.Misses > 0 {
-			f.misses.Add(c.Misses)
-		}
+		l.hits, l.misses = l.hits+c.Hits, l.misses+c.Misses
 	}
 	c.Hits, c.Misses = 0, 0
+}
+
+func (f *figures) countLookups(l lookups) {
+	if l.hits > 0 {
+		f.hits.Add(l.hits)
+	}
+	if l.misses > 0 {
+		f.misses.Add(l.misses)
+	}
 }
 
 // sampledExpiries is the number of keys that AverageTTL reads for each stretch of time.

@@ -103,6 +103,7 @@ func (r *Replica) refuse(why refusal) {
 		h.refusal = why
 		for _, l := range r.box.refuse(why) { // the replica's goroutine hasn't seen these
 			l.fail(0)
+			l.reads.release()
 			r.box.answered(len(l.reqs))
 			l.done()
 		}

@@ -119,6 +119,11 @@ func (r *Replica) handle(work *arrivals, tick bool) error {
 			return err
 		}
 	}
+	if r.retainer.reads.loaded() {
+		if err := r.retainer.retain(r.opts.Clock()); err != nil {
+			return err
+		}
+	}
 	if r.rankingsDue.Load() {
 		r.tendRankings(time.Now())
 	}

@@ -22,13 +22,14 @@ type wiring struct {
 	peers intake.Hooks // only for the replica's goroutine
 
 	// Any goroutine may use the following fields without a lock.
-	serving  atomic.Uint64 // term in which this replica serves as leader, 0 if it doesn't
-	settings atomic.Pointer[Settings]
-	members  atomic.Pointer[map[uint64]transport.NodeID]
-	tasks    sync.WaitGroup // the goroutines that Close waits for
-	damage   damage
-	figures  figures
-	activity activity
+	serving   atomic.Uint64 // term in which this replica serves as leader, 0 if it doesn't
+	settings  atomic.Pointer[Settings]
+	members   atomic.Pointer[map[uint64]transport.NodeID]
+	oldValues atomic.Bool    // the last value of memo.oldValues, for rehearsals
+	tasks     sync.WaitGroup // the goroutines that Close waits for
+	damage    damage
+	figures   figures
+	activity  activity
 }
 
 func (w *wiring) servingNow() bool { return w.serving.Load() != 0 }

@@ -2,10 +2,8 @@ package partition
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -29,6 +27,7 @@ type scripts struct {
 	page    command.Reply
 	cursors scriptCursors
 	tracer
+	scriptLog
 }
 
 var (
@@ -43,6 +42,7 @@ var (
 // begin prepares the evaluation of a request, which may be a repeated one.
 func (s *scripts) begin(l *lane, req *command.Request) {
 	s.req, s.sent, req.Published = req, 0, nil
+	s.scriptLog = scriptLog{of: s.eval.wiring}
 	s.tracer, req.Scripting.Trace = tracer{of: &req.Scripting, used: &l.traced}, nil
 	if memo := &s.eval.memo; memo.changed != nil {
 		memo.forgetLibraries()
@@ -140,15 +140,6 @@ func (s *scripts) Run(spec *command.Spec, args [][]byte, reply *command.Reply) e
 	return err
 }
 
-// Log implements script.Host.
-func (s *scripts) Log(level int, text string) {
-	levels := [...]slog.Level{slog.LevelDebug, slog.LevelDebug, slog.LevelInfo, slog.LevelWarn}
-	if s.eval.opts.Logger != nil {
-		s.eval.opts.Logger.Log(context.Background(), levels[level], "a script says",
-			"partition", s.eval.name, "text", text)
-	}
-}
-
 // Publish implements script.Host. The messages leave with the answer, so the client's node sends them
 // in the order of its commands.
 func (s *scripts) Publish(m command.Publication) (receivers int64, err error) {
@@ -187,7 +178,7 @@ func (eval *evaluator) evaluatePages(c *command.Context, b *batch) error {
 		}
 		c.Resume, reply.Buf = c.More, reply.Buf[:begin]
 	}
-	eval.figures.countLookups(c)
+	eval.lookups.take(c)
 	c.Resume, c.More = nil, nil
 	return eval.whole.takeError()
 }

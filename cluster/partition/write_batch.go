@@ -6,6 +6,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/engine/preload"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition/intake"
 	"github.com/zankv/zankv/cluster/store"
@@ -36,6 +37,7 @@ type batch struct {
 	role           *store.Role      // set if the batch switches the role: gets the new one
 	setBack        *store.SetBack   // set if the batch repairs the time
 	expired        [][]byte         // the keys that it removes, if it is a page of expired keys
+	preloaded      *preload.Job     // their rows, which apply reads again; may be nil
 	unknown        bool             // its clients were told that the outcome is unknown
 }
 

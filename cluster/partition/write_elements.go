@@ -57,16 +57,22 @@ func (e *flightElements) add(key []byte, last flightKey) {
 	e.upTo[asString(b.ev.Mutations[last.mutation].Key)] = last.mutation
 }
 
-// elements returns a view of a key's elements: applied state, overlaid with the open batch's
-// changes of that key.
-func (v *flightView) elements(key []byte) *store.Snapshot {
+// applied returns a view of applied state.
+func (v *flightView) applied() *store.Snapshot {
 	e := &v.eval.proposer.over
 	if s := v.eval.applier.store; e.of != s {
 		e.of, e.applied, e.live = s, s.Live(nil), s.Live(&e.rows)
 	}
+	return e.applied
+}
+
+// elements returns a view of a key's elements: applied state, overlaid with the open batch's
+// changes of that key.
+func (v *flightView) elements(key []byte) *store.Snapshot {
+	e, applied := &v.eval.proposer.over, v.applied()
 	at, ok := v.eval.flights.keys[string(key)]
 	if !ok || at.batch != v.eval.proposer.open {
-		return e.applied
+		return applied
 	}
 	v.dirty = true
 	e.add(key, at)

@@ -76,7 +76,7 @@ func (ld *leader) runLane(l *lane) {
 
 // admits reports whether a request may be evaluated now.
 func (ld *leader) admits(l *lane, req *command.Request) bool {
-	if ld.waitsForAll || l.waiting {
+	if ld.waitsForAll || l.waiting || l.loading() {
 		return false
 	}
 	flags := demands(req)
@@ -156,6 +156,9 @@ func (ld *leader) keyFree(key []byte) bool {
 func (ld *leader) keepWaiting(l *lane, req *command.Request) {
 	ld.waiting = append(ld.waiting, l)
 	flags := demands(req)
+	if l.loading() && !l.keepsRank(req) {
+		return
+	}
 	if flags&command.Barrier != 0 {
 		ld.waitsForAll = true
 	}
@@ -207,7 +210,7 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 	}
 	before, own := len(b.ev.Mutations), len(b.ev.Own)
 	ld.evaluator.walks.evaluating = true
-	ctx, err := ld.evaluator.evaluate(l, req, b)
+	ctx, err := ld.misses.evaluate(l, req, b)
 	ld.evaluator.walks.end()
 	emitted, dirty, own := len(b.ev.Mutations)-before, ld.evaluator.view.dirty, len(b.ev.Own)-own
 	if emitted == 0 {
@@ -215,6 +218,10 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 	}
 	waits := ctx.Block.Wanted && !l.overdue(req)
 	switch {
+	case l.loading():
+		req.Reply.Rewind(0)
+		l.postpone(req)
+		return
 	case errors.Is(err, errAlone):
 		ld.runAlone(l, req, b, before)
 		return

@@ -28,6 +28,8 @@ type evaluator struct {
 	older   replayedWriteCounts
 	memo    memo
 	walks   walks
+	random  rand.PCG
+	lookups lookups // of the current request
 }
 
 // memo is what evaluations remember during one term. It is replaced as a whole when the term ends.
@@ -52,6 +54,7 @@ func newEvaluator(p *proposer) *evaluator {
 	eval.view.eval, eval.tx.eval, eval.scripts.eval = eval, eval, eval
 	eval.whole.flightView = &eval.view
 	eval.wholeTx.batchTx, eval.wholeTx.view = &eval.tx, &eval.whole
+	eval.random.Seed(rand.Uint64(), rand.Uint64())
 	eval.configure(&eval.ctx)
 	eval.ctx.Scripts, eval.ctx.Feed = &eval.scripts, groupFeed{eval}
 	return eval
@@ -79,23 +82,35 @@ func (eval *evaluator) closeOld() {
 	}
 }
 
-// evaluate runs the command of a request, or all commands of a transaction. After an error that wraps
+// evaluate runs the command of a request, or all commands of a transaction. After a miss, or an error that wraps
 // command.ErrMemory, the batch is as it was before.
 func (eval *evaluator) evaluate(l *lane, req *command.Request, b *batch) (*command.Context, error) {
 	if req.Spec.Flags&command.OnFeed != 0 { // its changes can't be undone, and its reply has only ids
 		req.Reply.Account = nil
 	}
 	mutations, own, size, whole, flushed := len(b.ev.Mutations), len(b.ev.Own), b.Bytes, b.whole, b.flushed
+	resume, traced := l.resume, l.traced
 	c, err := eval.run(l, req, b)
-	if err != nil && errors.Is(err, command.ErrMemory) {
-		eval.rollback(b, mutations)
+	miss := eval.applier.store.Miss() // Emit can't return its own
+	if miss != nil {
+		err, l.resume, l.traced, req.Published, req.Scripting.Trace = miss, resume, traced, nil, nil
+	}
+	if miss != nil || errors.Is(err, command.ErrMemory) {
+		if c.Forget(); len(b.ev.Mutations) > mutations {
+			eval.rollback(b, mutations)
+		}
 		b.ev.Own, b.Bytes, b.whole, b.flushed = b.ev.Own[:own], size, whole, flushed
+	}
+	if miss == nil && !errors.Is(err, errAlone) { // the request won't run again
+		eval.figures.countLookups(eval.lookups)
+		eval.scripts.writeLog()
 	}
 	return c, err
 }
 
 func (eval *evaluator) run(l *lane, req *command.Request, b *batch) (*command.Context, error) {
-	eval.view.dirty = false
+	eval.view.dirty, eval.whole.of, eval.whole.err = false, nil, nil
+	eval.lookups, eval.ctx.Hits, eval.ctx.Misses = lookups{}, 0, 0
 	eval.scripts.begin(l, req)
 	eval.tx.command, eval.tx.group = req.Spec.Name, eval.proposer.nextGroup
 	if isTransaction(req) {
@@ -109,7 +124,7 @@ func (eval *evaluator) run(l *lane, req *command.Request, b *batch) (*command.Co
 	l.resume, l.ahead = nil, nil
 	before := len(b.ev.Mutations)
 	err := c.Evaluate()
-	eval.figures.countLookups(c)
+	eval.lookups.take(c)
 	c.Ahead.Content = nil // it may be large
 	if (req.Peek || c.Waited && c.Block.Wanted) && len(b.ev.Mutations) > before {
 		eval.rollback(b, before)
@@ -124,7 +139,7 @@ func (eval *evaluator) run(l *lane, req *command.Request, b *batch) (*command.Co
 func (eval *evaluator) prepare(spec *command.Spec, args [][]byte, reply *command.Reply, b *batch) *command.Context {
 	c := &eval.ctx
 	c.Spec, c.Args, c.Reply = spec, args, reply
-	c.Now, c.Random = b.ev.Wall, rand.Uint64()
+	c.Now, c.Random = b.ev.Wall, eval.random.Uint64()
 	eval.peers.Prepare(c)
 	c.View, c.Tx = &eval.view, nil
 	if b.whole {

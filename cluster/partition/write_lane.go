@@ -35,7 +35,8 @@ type lane struct {
 	since time.Time
 	// ahead is what was read for the next request (write_read_ahead.go).
 	ahead *command.Elements
-	task  *task // set if the lane's only request isn't a client's command
+	reads *laneReads // nil until rows are loaded for it (preload_lane.go)
+	task  *task      // set if the lane's only request isn't a client's command
 
 	traced traced
 	// arrived is when a client's lane was submitted. It is zero for a task.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/engine/preload"
 )
 
 // The feed is served from the log, so a consumer gets old values only if the leader logs them. That
@@ -28,6 +29,7 @@ func (eval *evaluator) logsOldValues() bool {
 			eval.opts.Fatal(err)
 		}
 		eval.memo.oldValues = new(slices.ContainsFunc(all, func(c event.Consumer) bool { return strings.HasSuffix(c.ID, event.OldValuesMark) }))
+		eval.oldValues.Store(*eval.memo.oldValues)
 	}
 	return *eval.memo.oldValues
 }
@@ -42,7 +44,7 @@ func (eval *evaluator) oldValue(b *batch, m *event.Mutation) []byte {
 		return event.AppendContent(nil, nil)
 	}
 	whole, ok, err := eval.applier.wholeKey(m.Key, min(maxOldValue, eval.opts.MaxEventBytes/oldValueShare-b.Bytes))
-	if err != nil {
+	if err != nil && !preload.IsMiss(err) { // a miss reverts the mutation
 		eval.opts.Fatal(err)
 	}
 	if !ok {
@@ -56,7 +58,7 @@ func (a *applier) wholeKey(key []byte, room int) (whole event.Mutation, ok bool,
 	if room <= 0 {
 		return whole, false, nil
 	}
-	meta, _, ok, err := a.store.Meta(nil, key)
+	meta, _, ok, err := a.store.LiveMeta(nil, key)
 	room -= len(meta.Value)
 	if err != nil || !ok || room < 0 || meta.Type != event.TypeBitmap && meta.Count > uint64(room/elementOverhead) {
 		return whole, false, err

@@ -106,6 +106,7 @@ func (rs *replies) finishLane(l *lane) {
 		done := l.done
 		l.done = nil
 		rs.forgetBlockers(l)
+		l.reads.release()
 		rs.activity.countLane(l)
 		if !l.uncounted {
 			rs.box.answered(len(l.reqs))

@@ -29,6 +29,7 @@ func (r *Replica) settle(b *batch, outcome command.Outcome) {
 	if movedConsumer := r.flights.remove(b); movedConsumer {
 		r.evaluator.memo.oldValues = nil
 	}
+	b.preloaded.Release()
 	r.lead.settleRole(b, outcome)
 	r.settleSetBack(b, outcome)
 	r.peers.Settle(&b.Batch, outcome == command.Answered)

@@ -43,21 +43,12 @@ func (r *Replica) Submit(reqs []*command.Request, done func()) {
 
 // submit is Submit without the bound for large writes.
 func (r *Replica) submit(reqs []*command.Request, done func()) {
-	l := &lane{reqs: reqs, done: done, arrived: time.Now()}
-	if s, keys := r.warmer.missing(reqs); len(keys) > 0 {
-		r.warmer.warm(s, keys, func() { r.enqueue(l) })
-		return
-	}
-	r.enqueue(l)
-}
-
-// enqueue gives a lane to the replica's goroutine, or ends it.
-func (r *Replica) enqueue(l *lane) {
+	l := &lane{reqs: reqs, done: done, arrived: time.Now(), reads: r.fetchKeys(reqs)}
 	added, problem := r.box.addLane(l)
 	if added {
 		return
 	}
-	if problem == "" {
+	if l.reads.release(); problem == "" {
 		l.fail(0)
 	} else {
 		refuseLane(l.reqs, problem)

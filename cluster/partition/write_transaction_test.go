@@ -385,7 +385,7 @@ func TestAbsencesAreBounded(t *testing.T) {
 // Clients move amounts between accounts in transactions, while leaders change and nodes crash. The
 // sum stays the same, and readers never see another one.
 func TestTransactionsAreAtomic(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	alsoWithMisses(t, func(t *testing.T) {
 		const accounts, amount = 4, 1000
 		seed := testkit.Seed(t)
 		c := newCluster(t, 3, func(o *Options) { o.ProposalTimeout = 300 * time.Millisecond })

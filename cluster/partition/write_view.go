@@ -24,9 +24,9 @@ func (v *flightView) Meta(key []byte) (event.Meta, bool, error) {
 		m, ok := after(&at.batch.ev.Mutations[at.mutation])
 		return m, ok, nil
 	}
-	m, buf, ok, err := v.eval.applier.store.Meta(v.buf[:0], key)
+	m, buf, ok, err := v.eval.applier.store.LiveMeta(v.buf[:0], key)
 	if err == nil && !ok && v.eval.peers.Replicates() {
-		m, buf, ok, err = v.eval.applier.store.Tombstone(buf[:0], key)
+		m, buf, ok, err = v.applied().Tombstone(buf[:0], key)
 	}
 	v.buf = buf
 	return m, ok, err
@@ -35,16 +35,12 @@ func (v *flightView) Meta(key []byte) (event.Meta, bool, error) {
 // Keys implements command.View on applied state. That is enough, because a request that walks over
 // keys runs only when its lane has nothing in flight.
 func (v *flightView) Keys(from []byte, visit func([]byte, *event.Meta) bool) error {
-	snap := v.eval.applier.store.Snapshot()
-	defer snap.Close()
-	return snap.Keys(from, visit)
+	return v.applied().Keys(from, visit)
 }
 
 // KeysReverse implements command.View on applied state, like Keys.
 func (v *flightView) KeysReverse(before []byte, visit func([]byte, *event.Meta) bool) error {
-	snap := v.eval.applier.store.Snapshot()
-	defer snap.Close()
-	return snap.KeysReverse(before, visit)
+	return v.applied().KeysReverse(before, visit)
 }
 
 // Len implements command.View on applied state, like Keys.

@@ -216,7 +216,7 @@ func (a *Apply) refresh() {
 			}
 		}
 	}
-	s.publishEpoch()
+	s.epoch.Store(s.caching)
 }
 
 // prefetch fetches the cache's entries for rows of the batch.

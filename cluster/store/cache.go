@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/engine/preload"
 	"github.com/zankv/zankv/cluster/store/rowcache"
 )
 
@@ -24,19 +25,33 @@ import (
 // makes all older entries unreachable at once; they are displaced in time. A Cache is
 // safe for concurrent use.
 type Cache struct {
-	rows  *rowcache.Cache
-	epoch atomic.Uint64
+	rows     *rowcache.Cache
+	preloads *preload.Pool
+	epoch    atomic.Uint64
 	// ranked is the memory of the rankings of all stores, in bytes (see ranking.go).
 	ranked atomic.Int64
 	// mostRanked is the memory at which no further ranking is built. At twice as much they are dropped.
 	mostRanked int64
+	off        bool
 }
 
 const epochSize = 8
 
-// NewCache returns a cache with the sizes of rowcache.New.
+// Preloaded rows take up to a quarter of the cache's size, within these bounds.
+const leastPreloaded, mostPreloaded = 8 << 20, 256 << 20
+
+// NewCache returns a cache with the sizes of rowcache.New. With negative bytes, no store uses its rows.
 func NewCache(bytes, mostLoan int) *Cache {
-	return &Cache{rows: rowcache.New(bytes, mostLoan), mostRanked: maxRanked}
+	preloads := preload.NewPool(int64(min(max(bytes/4, leastPreloaded), mostPreloaded)))
+	return &Cache{rows: rowcache.New(bytes, mostLoan), preloads: preloads, mostRanked: maxRanked, off: bytes < 0}
+}
+
+// Preloads returns the pool of the stores that use the cache, or a new one if the cache is nil.
+func (c *Cache) Preloads() *preload.Pool {
+	if c == nil {
+		return preload.NewPool(leastPreloaded)
+	}
+	return c.preloads
 }
 
 // Rows returns the cache's memory, for the one who lends it more.
@@ -62,13 +77,13 @@ func appendCacheKey(dst []byte, epoch uint64, metaKey []byte) []byte {
 // that read. Otherwise a reader could get row 1 from the engine and be preempted. Commit would write
 // row 2 to the engine and the cache. The reader would overwrite it with row 1, and everybody would read
 // row 1 from then on. The lock keeps a commit from beginning between the check and the put.
-func (s *Store) load(moment uint64, key, row []byte, put func(c *rowcache.Cache, key, row []byte)) {
+func (s *Store) load(moment uint64, key, row []byte) {
 	if !s.loading.TryRLock() {
 		return
 	}
 	defer s.loading.RUnlock()
 	if s.Unchanged(moment) {
-		put(s.cache.rows, key, row)
+		s.cache.rows.Offer(key, row)
 	}
 }
 
@@ -84,7 +99,11 @@ func (s *Store) Prefetch(p *Prefetcher, key []byte) {
 }
 
 // cached reads single rows from the cache if it has them, otherwise from the engine.
-type cached struct{ s *Store }
+type cached struct {
+	s      *Store
+	below  engine.Reader
+	unseen bool // the cache's hit rate doesn't count these reads
+}
 
 // cachedKey is the longest key that cached looks up in the cache. Longer keys aren't worth an
 // allocation.
@@ -93,13 +112,18 @@ const cachedKey = 248
 func (c cached) Get(dst, key []byte) (value []byte, ok bool, err error) {
 	if epoch := c.s.epoch.Load(); epoch != 0 && len(key) <= cachedKey {
 		var buf [epochSize + cachedKey]byte
-		if value, ok = c.s.cache.rows.Get(dst, appendCacheKey(buf[:0], epoch, key)); ok {
+		if entry := appendCacheKey(buf[:0], epoch, key); c.unseen {
+			value, ok = c.s.cache.rows.Peek(dst, entry)
+		} else {
+			value, ok = c.s.cache.rows.Get(dst, entry)
+		}
+		if ok {
 			return value, len(value) > len(dst), nil // an empty row says that there is none
 		}
 	}
-	return c.s.engine.Get(dst, key)
+	return c.below.Get(dst, key)
 }
 
 func (c cached) NewIterator(lower, upper []byte) (engine.Iterator, error) {
-	return c.s.engine.NewIterator(lower, upper)
+	return c.below.NewIterator(lower, upper)
 }

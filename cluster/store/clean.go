@@ -2,11 +2,13 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/engine/preload"
 )
 
 // cleanQueue holds the clean-up jobs for Clean. Each job is a row of the engine. Jobs that were
@@ -62,8 +64,14 @@ func (q *cleanQueue) due() bool { return len(q.jobs) > 0 || q.scan }
 // limit of a thousand takes about a millisecond.
 func (s *Store) Clean(limit int) (more bool, err error) {
 	var batch engine.Batch
-	c := cleaner{s: s, batch: &batch, left: max(limit, 1)}
+	c := cleaner{s: s, rows: trialReader{s}, batch: &batch, left: max(limit, 1)}
 	finished, err := c.run()
+	if preload.IsMiss(err) {
+		c.lookAhead(finished)
+		if c.left < max(limit, 1) { // what was done before the miss stays done
+			err = nil
+		}
+	}
 	if err == nil && batch.Count() > 0 {
 		err = s.write(&batch)
 	}
@@ -76,6 +84,7 @@ func (s *Store) Clean(limit int) (more bool, err error) {
 
 type cleaner struct {
 	s     *Store
+	rows  engine.Reader
 	batch *engine.Batch
 	left  int
 	buf   []byte
@@ -114,7 +123,8 @@ func (c *cleaner) scan(q *cleanQueue) error {
 		lower = q.at.job
 	}
 	ended := true
-	err := scan(c.s.engine, lower, upper, func(key, row []byte) (bool, error) {
+	err := scan(c.rows, lower, upper, func(key, row []byte) (bool, error) {
+		q.at.job = append(q.at.job[:0:0], key...)
 		if ended = false; c.left > 0 {
 			done, err := c.job(key, row)
 			if err != nil {
@@ -122,15 +132,43 @@ func (c *cleaner) scan(q *cleanQueue) error {
 			}
 			ended = done
 		}
-		if !ended {
-			q.at.job = append(q.at.job[:0], key...)
-		}
 		return ended, nil
 	})
 	if err == nil && ended {
 		q.scan, q.at.job = false, nil
 	}
 	return err
+}
+
+// jobsAhead is the number of jobs whose rows are loaded together.
+const jobsAhead = 64
+
+// lookAhead finds the first misses of the jobs that follow the finished ones.
+func (c *cleaner) lookAhead(finished int) {
+	q, left := &c.s.queue, jobsAhead
+	touch := func(key, row []byte) (bool, error) {
+		if len(key) > 1 && key[1] == cleanGeneration {
+			for _, family := range familiesOf(row) {
+				_, _ = hasRows(c.rows, append([]byte{family}, key[2:]...))
+			}
+		}
+		left--
+		return left > 0, nil
+	}
+	for i := finished + 1; i < len(q.jobs) && left > 0; i++ {
+		_, _ = touch(q.jobs[i].key, q.jobs[i].row)
+	}
+	if finished == len(q.jobs) && len(q.at.job) > 0 {
+		_ = scan(c.rows, append(bytes.Clone(q.at.job), 0), []byte{famCleanup + 1}, touch)
+	}
+}
+
+// familiesOf returns the families in which a dead generation has rows, given the row of its job.
+func familiesOf(job []byte) []byte {
+	if len(job) > 1 && event.Type(job[1]) != event.TypeZSet {
+		return []byte{famElement}
+	}
+	return []byte{famElement, famScore}
 }
 
 // job executes one job and reports whether it is finished.
@@ -143,7 +181,7 @@ func (c *cleaner) job(key, row []byte) (done bool, err error) {
 	}
 	switch key[1] {
 	case cleanGeneration:
-		done, err = c.generation(key, len(row) > 1 && event.Type(row[1]) == event.TypeHash)
+		done, err = c.generation(key, row)
 	case cleanRange:
 		done, err = c.sweep(key, row)
 	default:
@@ -163,11 +201,16 @@ func (c *cleaner) job(key, row []byte) (done bool, err error) {
 // It removes rows one by one. A range delete would remove them at once, but each range delete in a
 // memtable slows down every get and every seek, wherever they read (DESIGN.md has the figures), and
 // collections die all the time.
-func (c *cleaner) generation(key []byte, hash bool) (done bool, err error) {
+func (c *cleaner) generation(key, row []byte) (done bool, err error) {
+	hash := len(row) > 1 && event.Type(row[1]) == event.TypeHash
 	if hash {
 		c.indexes = c.hashIndexes(key)
 	}
-	for _, family := range [...]byte{famElement, famScore} {
+	families := familiesOf(row)
+	if at := c.s.queue.at.row; len(at) > 0 && at[0] == famScore && hasPrefix(at[1:], key[2:]) {
+		families = families[1:] // its element rows are gone
+	}
+	for _, family := range families {
 		c.buf = append(append(c.buf[:0], family), key[2:]...)
 		if done, err := c.prefix(c.buf, hash); err != nil || !done {
 			return false, err
@@ -185,7 +228,8 @@ func (c *cleaner) prefix(prefix []byte, hash bool) (done bool, err error) {
 	if hasPrefix(*at, prefix) {
 		lower = *at
 	}
-	it, err := c.s.engine.NewIterator(lower, prefixEnd(nil, prefix))
+	*at = append((*at)[:0], lower...)
+	it, err := c.rows.NewIterator(lower, prefixEnd(nil, prefix))
 	if err != nil {
 		return false, iterateError(prefix, err)
 	}
@@ -193,6 +237,7 @@ func (c *cleaner) prefix(prefix []byte, hash bool) (done bool, err error) {
 	var e element
 	for it.First(); it.Valid() && c.left > 0; it.Next() {
 		c.batch.Delete(it.Key())
+		*at = append((*at)[:0], it.Key()...)
 		c.left--
 		if !hash {
 			continue
@@ -207,11 +252,7 @@ func (c *cleaner) prefix(prefix []byte, hash bool) (done bool, err error) {
 			return false, err
 		}
 	}
-	if it.Valid() {
-		*at = append((*at)[:0], it.Key()...)
-		return false, nil
-	}
-	return true, iterateError(prefix, it.Err())
+	return !it.Valid(), iterateError(prefix, it.Err())
 }
 
 // sweep walks once through the indexes, in pieces: the expiries of keys, the secondary indexes, and the
@@ -240,27 +281,37 @@ func (c *cleaner) sweep(job, row []byte) (done bool, err error) {
 		if bytes.Compare(sweep.at, rows.Lower) < 0 {
 			sweep.at = append(sweep.at[:0], rows.Lower...)
 		}
-		done = true
-		err = scan(c.s.engine, sweep.at, rows.Upper, func(at, _ []byte) (bool, error) {
-			if c.left <= 0 {
-				done = false
-				sweep.at = append(sweep.at[:0], at...)
-				return false, nil
-			}
-			c.left--
-			stays, err := live[at[0]](at, start, end)
-			if err == nil && !stays {
-				c.batch.Delete(at)
-			}
-			return true, err
-		})
-		if err != nil || !done {
+		stays := func(row, _ []byte) (bool, error) { return live[row[0]](row, start, end) }
+		if done, err := c.removeStale(&sweep.at, rows.Upper, stays); err != nil || !done {
 			return false, err
 		}
 		sweep.at = append(sweep.at[:0], rows.Upper...)
 	}
 	sweep.job = sweep.job[:0]
 	return true, nil
+}
+
+// removeStale visits the rows from at on, at most c.left of them, and removes those that don't stay. It moves at
+// past the rows that are decided. After a miss, it visits further rows only to find their misses.
+func (c *cleaner) removeStale(at *[]byte, upper []byte, stays func(row, value []byte) (bool, error)) (bool, error) {
+	left, ahead, done := c.left, c.left, true
+	err := scan(c.rows, bytes.Clone(*at), upper, func(row, value []byte) (bool, error) {
+		if done = c.left > 0 && ahead > 0; !done {
+			return false, nil
+		}
+		ahead--
+		keep, err := stays(row, value)
+		if err != nil || c.s.Miss() != nil {
+			return true, exceptMiss(err)
+		}
+		if c.left--; !keep {
+			c.batch.Delete(row)
+		}
+		*at, left = append(append((*at)[:0], row...), 0), c.left
+		return true, nil
+	})
+	c.left = left
+	return done, cmp.Or(err, c.s.Miss())
 }
 
 // keyExpires reports whether a row of the expiry index must stay: it is of another key, or the key has that
@@ -270,7 +321,7 @@ func (c *cleaner) keyExpires(row, start, end []byte) (live bool, err error) {
 	if err != nil || !within(key, start, end) {
 		return true, err
 	}
-	live, c.buf, err = expiresAt(c.s.engine, c.buf, key, expireAt)
+	live, c.buf, err = expiresAt(c.rows, c.buf, key, expireAt)
 	return live, err
 }
 
@@ -283,7 +334,7 @@ func (c *cleaner) fieldExpires(row, start, end []byte) (live bool, err error) {
 	if !within(c.buf, start, end) {
 		return true, nil
 	}
-	live, c.buf, err = fieldExpiresAt(c.s.engine, c.buf, row)
+	live, c.buf, err = fieldExpiresAt(c.rows, c.buf, row)
 	return live, err
 }
 

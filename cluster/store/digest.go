@@ -41,6 +41,7 @@ func (n *Snapshot) KeyDigests(ctx context.Context, of DigestOf, keys [][]byte) (
 	i := 0
 	err := n.digests(ctx, of, func(c *summer) error {
 		for ; i < len(keys); i++ {
+			n.preloadSeeks(i, keys)
 			if err := c.keysOf(keys[i], append(bytes.Clone(keys[i]), 0)); err != nil {
 				return err
 			}

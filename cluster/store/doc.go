@@ -40,9 +40,9 @@
 //     Count.
 //
 // Concurrency: only the goroutine that applies may call Apply, SetCaching, Caching, Clean, CleanDue,
-// BuildIndexes, BuildDue, Expired, PickExpired, Expiries, Tally, TendRankings and TrimMarks, and read
-// through Live. Everything else may be called from any goroutine at any time. The caller closes the
-// engine after all calls have returned.
+// BuildIndexes, BuildDue, Expired, PickExpired, Expiries, Tally, TendRankings, TrimMarks, Try, Miss,
+// TouchRetained and LiveMeta, and read through Live. Everything else may be called from any goroutine
+// at any time. The caller closes the engine after all calls have returned.
 //
 // Crash safety: the commit point is the engine's. A Commit is durable after a Flush that began
 // after the Commit returned, or after a Checkpoint. The raft log restores everything that a crash

@@ -6,6 +6,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/engine/preload"
 )
 
 // Element is one element of a collection, as a read returns it.
@@ -50,7 +51,7 @@ type ScoreRange struct {
 // generation of m, or it is absent because its rows were cleaned up. A caller that must tell this
 // from a field that never existed reads the meta row again.
 func (s *Store) Element(buf, key []byte, m *event.Meta, sub []byte) (e Element, buf2 []byte, ok bool, err error) {
-	return readElement(cached{s}, buf, key, m, sub)
+	return readElement(cached{s: s, below: s.engine}, buf, key, m, sub)
 }
 
 // Element is Store.Element on the snapshot.
@@ -75,8 +76,8 @@ func readElement(r engine.Reader, buf, key []byte, m *event.Meta, sub []byte) (e
 }
 
 func readError(key []byte, err error) error {
-	if err == nil {
-		return nil
+	if err == nil || preload.IsMiss(err) {
+		return err
 	}
 	return fmt.Errorf("store: read element of %q: %w", clip(key), err)
 }

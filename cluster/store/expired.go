@@ -9,6 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/engine/preload"
 )
 
 // A page of expired keys is a change of kind OwnExpired. It names no key. Each replica walks its
@@ -148,6 +149,9 @@ func (s *Store) walkExpired(until int64, visit func(row []byte, m *event.Meta) b
 		if buf, found, err = snap.Get(buf, buf[:n]); err == nil && found {
 			err = decodeMeta(&m, buf[n:])
 		}
+		if preload.IsMiss(err) { // the walk fails at its end
+			return visit(row, &event.Meta{}), nil
+		}
 		if err != nil {
 			return false, fmt.Errorf("expired key %q: %w", clip(key), err)
 		}
@@ -174,6 +178,7 @@ func (a *Apply) removeExpired(pos event.Position, ev *event.Event, o *event.OwnC
 	case p.until > ev.Wall:
 		return eventf("at %s: a page has keys that expire up to %d, and its time is %d", pos, p.until, ev.Wall)
 	}
+	defer a.s.preloadPage(&p).Release()
 	var count uint64
 	var sum uint32
 	var next []byte // the first row that stays, or else the last one removed
@@ -203,6 +208,25 @@ func (a *Apply) removeExpired(pos event.Position, ev *event.Event, o *event.OwnC
 	}
 	a.s.soonest = next // so the next page doesn't walk over the same rows
 	return nil
+}
+
+// preloadPage loads the meta rows of a page's keys. The caller releases the job.
+func (s *Store) preloadPage(p *expiredPage) *preload.Job {
+	if !s.SlowDisk() {
+		return nil
+	}
+	job := s.NewJob(preload.Foreground)
+	walk := func() error {
+		left := p.count
+		return s.walkExpired(p.until, func(row []byte, m *event.Meta) bool {
+			if m != nil && !p.lists(row[9:]) && !p.awaits(m) {
+				left--
+			}
+			return left > 0
+		})
+	}
+	job.Rehearse(func() { _ = s.Try(job, walk) })
+	return job
 }
 
 // expired removes a key of a page.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/engine/preload"
 	"github.com/zankv/zankv/cluster/store/index"
 )
 
@@ -37,10 +38,9 @@ func (s *Store) BuildIndexes(limit int) error {
 	if x == nil {
 		return nil
 	}
-	s.buildTurn++
-	snap := s.Sweep()
+	snap := s.trialSweep(s.engine.Engine)
 	defer snap.Close()
-	b := &builder{index: x, rows: snap.reader, left: limit}
+	b := &builder{index: x, rows: snap, left: limit}
 	progress, err := b.run()
 	if err == nil {
 		x.putProgress(&b.batch, progress)
@@ -50,6 +50,7 @@ func (s *Store) BuildIndexes(limit int) error {
 		return fmt.Errorf("store: build index %q of %s: %w", x.Name, s.id, err)
 	}
 	x.progress = progress
+	s.buildTurn++
 	return nil
 }
 
@@ -64,6 +65,7 @@ type builder struct {
 	buf    []byte
 	// left counts keys down, and read counts bytes up.
 	left, read int
+	hashes     int // that are done
 }
 
 func (b *builder) run() (progress buildProgress, err error) {
@@ -102,7 +104,13 @@ func (b *builder) span(keys index.Span) (next []byte, err error) {
 		if err := decodeMeta(&m, row); err != nil || m.Type != event.TypeHash {
 			return true, err
 		}
-		return true, b.hash(rowKey[1:], &m, put)
+		err := b.hash(rowKey[1:], &m, put)
+		if preload.IsMiss(err) && b.hashes > 0 { // large hashes would miss too often for one slice
+			next = append([]byte{}, rowKey[1:]...)
+			return false, nil
+		}
+		b.hashes++
+		return true, err
 	})
 	return next, err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/engine/mem"
 	"github.com/zankv/zankv/cluster/store/index"
 )
 
@@ -28,8 +29,12 @@ type indexStory struct {
 func TestIndexesEqualFullScan(t *testing.T) {
 	seed := testkit.Seed(t)
 	for round := range testkit.Rounds(t, 12) {
+		e := memEngine(t)
+		if round%2 == 1 { // misses interrupt builds and cleaning
+			e = diskEngine(t, &mem.Disk{Chance: 0.1, Seed: seed})
+		}
 		st := &indexStory{
-			indexed: newIndexed(t, memEngine(t)), lazy: newIndexed(t, memEngine(t)),
+			indexed: newIndexed(t, e), lazy: newIndexed(t, memEngine(t)),
 			r: rand.New(rand.NewPCG(seed, uint64(round))), defined: map[string]indexVariant{},
 		}
 		for range 200 {
@@ -159,14 +164,13 @@ func (st *indexStory) randomFields(key string) {
 func (st *indexStory) tend() {
 	switch n := st.r.IntN(20); {
 	case n < 8:
-		must(st.t, st.s.BuildIndexes(1+st.r.IntN(6)))
+		must(st.t, tryOnce(st.s, func() error { return st.s.BuildIndexes(1 + st.r.IntN(6)) }))
 	case n < 15:
-		_, err := st.s.Clean(1 + st.r.IntN(30))
-		must(st.t, err)
+		must(st.t, tryOnce(st.s, func() error { _, err := st.s.Clean(1 + st.r.IntN(30)); return err }))
 	case n < 18:
 		st.s.SetCaching(st.r.IntN(3) > 0)
 	case n == 18:
-		st.s = openStore(st.t, st.s.engine, NewCache(1<<20, 0))
+		st.s = openStore(st.t, st.s.engine.Engine, NewCache(1<<20, 0))
 		st.a = st.s.NewApply()
 	}
 }

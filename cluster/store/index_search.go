@@ -130,7 +130,9 @@ func (r *searcher) run() {
 		keys = r.Share.Keys
 	}
 	if keys != nil {
-		for _, key := range slices.CompactFunc(slices.SortedFunc(slices.Values(keys), bytes.Compare), bytes.Equal) {
+		keys = slices.CompactFunc(slices.SortedFunc(slices.Values(keys), bytes.Compare), bytes.Equal)
+		for i, key := range keys {
+			r.preloadCandidates(i, keys)
 			if r.load(key) {
 				r.check()
 			}
@@ -173,9 +175,12 @@ func (r *searcher) searchEntries(p plan) {
 			return
 		}
 		r.iterate(span, func(it engine.Iterator) (passed int64) {
-			for ; it.Valid() && r.spend(len(p.leaves)); passed++ {
+			for preloaded := int64(0); it.Valid() && r.spend(len(p.leaves)); passed++ {
 				if r.fail(e.decode(r.index, it.Key())); r.err != nil || r.past(&e) {
 					break
+				}
+				if passed >= preloaded && r.snap.of.SlowDisk() {
+					preloaded = passed + r.preloadEntries(&p, it.Key(), span.To, passed)
 				}
 				if p.wants(r.index, &e) && !r.checked[string(e.key)] && r.load(e.key) && r.firstEntry(&p, it.Key()) {
 					r.check()

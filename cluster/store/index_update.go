@@ -89,6 +89,13 @@ func (a *Apply) updateIndexes() error {
 	}
 	changes := slices.DeleteFunc(u.changes, func(c rowChange) bool { return c.index.dropped })
 	slices.SortFunc(changes, func(c, d rowChange) int { return cmp.Or(compare(c, d), c.key-d.key) })
+	defer a.s.Preload(func(rows *Snapshot) {
+		for _, c := range changes {
+			if c.replaces {
+				u.old, _, _ = rows.reader.Get(u.old[:0], rep[c.key:c.keyEnd])
+			}
+		}
+	}).Release()
 	for len(changes) > 0 {
 		n := 1
 		for n < len(changes) && compare(changes[0], changes[n]) == 0 {
@@ -112,7 +119,7 @@ func (a *Apply) updateIndexes() error {
 func (u *indexUpdate) replace(a *Apply, first rowChange, rowKey, row []byte) (err error) {
 	u.old, u.arena = u.old[:0], u.arena[:0]
 	if first.replaces {
-		if u.old, _, err = (cached{a.s}).Get(u.old, rowKey); err != nil {
+		if u.old, _, err = (cached{s: a.s, below: a.s.engine}).Get(u.old, rowKey); err != nil {
 			return err
 		}
 	}
@@ -227,7 +234,7 @@ func (c *cleaner) entryStays(row, start, end []byte) (stays bool, err error) {
 		// The row of a dead generation counts too: its own job removes the entry.
 		rowKey = appendElementKey(nil, e.key, e.generation, []byte(x.Fields[e.field].Source))
 	}
-	if c.buf, _, err = c.s.engine.Get(c.buf[:0], rowKey); err != nil {
+	if c.buf, _, err = c.rows.Get(c.buf[:0], rowKey); err != nil {
 		return false, err
 	}
 	err = c.update.ofRow(x, rowKey, c.buf, func(entry []byte) { stays = stays || bytes.Equal(entry, row) })

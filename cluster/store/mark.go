@@ -89,6 +89,21 @@ func (s *Store) OldestMark() (m ChainMark, ok bool, err error) {
 	return m, ok, err
 }
 
+// TouchRetained reads the consumers and the oldest marks, by which the log is truncated, and returns a miss or nil.
+// Outside of Try it does nothing.
+func (s *Store) TouchRetained() error {
+	if s.trial == nil {
+		return nil
+	}
+	left := 256
+	_ = scan(s.trial, appendMarkKey(nil, 0), prefixEnd(nil, []byte{famOwn, ownMark}), func(_, _ []byte) (bool, error) {
+		left--
+		return left > 0, nil
+	})
+	_ = visitOwn(s.trial, event.OwnConsumer, func(_, _ []byte) bool { return true })
+	return s.Miss()
+}
+
 // trimAtOnce bounds the marks that one TrimMarks removes. The next call removes more.
 const trimAtOnce = 4096
 

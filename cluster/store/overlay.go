@@ -107,7 +107,7 @@ func (o *Overlay) Reset() {
 // Live returns a Snapshot whose reads see the state applied at the moment of each call, with the
 // rows of o on top if o isn't nil. It is for the goroutine that applies. Its Close does nothing.
 func (s *Store) Live(o *Overlay) *Snapshot {
-	return &Snapshot{reader: overlaid{Reader: cached{s}, over: o}, live: s, of: s}
+	return &Snapshot{reader: overlaid{Reader: cached{s: s, below: trialReader{s}}, over: o}, live: s, of: s}
 }
 
 // overlaid reads an engine's state with an overlay on top.

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/engine/preload"
 )
 
 // Event projects an entry's event. It adds the event's rows to the batch and advances chain,
@@ -34,6 +35,7 @@ func (a *Apply) project(pos event.Position, ev *event.Event) error {
 	if err := a.name(ev.Clusters); err != nil {
 		return err
 	}
+	defer a.preloadValues(ev).Release()
 	for i := range ev.Mutations {
 		m := &ev.Mutations[i]
 		if !a.LogOnly {
@@ -184,7 +186,7 @@ func (a *Apply) storedValue(m *event.Mutation) ([]byte, error) {
 	row := a.pendingRow(key)
 	if row == nil {
 		var err error
-		if row, _, err = a.s.engine.Get(nil, key); err != nil {
+		if row, _, err = (cached{s: a.s, below: a.s.engine}).Get(nil, key); err != nil {
 			return nil, fmt.Errorf("store: read %q: %w", clip(m.Key), err)
 		}
 	}
@@ -196,6 +198,17 @@ func (a *Apply) storedValue(m *event.Mutation) ([]byte, error) {
 		return nil, corruptf("key %q has version %v, and its expiry was set at version %v", clip(m.Key), meta.Version, m.Before.Version)
 	}
 	return meta.Value, nil
+}
+
+// preloadValues loads the rows for an event's calls of storedValue. The caller releases the job.
+func (a *Apply) preloadValues(ev *event.Event) *preload.Job {
+	return a.s.Preload(func(rows *Snapshot) {
+		for i := range ev.Mutations {
+			if m := &ev.Mutations[i]; m.Before.Stored {
+				rows.TouchMeta(m.Key)
+			}
+		}
+	})
 }
 
 // pendingRow returns the last meta row in the batch with this key, or nil.

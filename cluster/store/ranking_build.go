@@ -2,6 +2,7 @@ package store
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -74,17 +75,27 @@ func (s *Store) TendRankings(now time.Time) (build func()) {
 }
 
 // RankForSamples ranks a collection's elements before it returns. That takes one walk, whereas each draw without a
-// ranking takes a part of one. Only the goroutine that applies may call it, between commits.
-func (s *Store) RankForSamples(key []byte, m *event.Meta) {
+// ranking takes a part of one. Only the goroutine that applies may call it, between commits. It returns only
+// a miss (see Try).
+func (s *Store) RankForSamples(key []byte, m *event.Meta) error {
 	r, name := &s.rankings, string(appendElementsKey(nil, famElement, key, m.Generation))
 	other := r.building
 	if build := s.beginRanking(name, ForSamples, m.Count, s.measureRankings()); build != nil {
+		if s.trial != nil {
+			rows := s.trial.Sweep(s.engine.Engine)
+			_ = walk(rows, []byte(name), prefixEnd(nil, []byte(name)), false, math.MaxInt64, nil)
+		}
+		if err := s.Miss(); err != nil {
+			r.building = other
+			return err
+		}
 		build()
 		r.finish(s.state.Load().Applied.Index)
 		if other != nil && other.name != name {
 			r.building = other
 		}
 	}
+	return nil
 }
 
 // beginRanking returns the function that reads a new ranking, or nil if there will be none. ranked is the memory of

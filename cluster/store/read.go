@@ -13,9 +13,10 @@ import (
 // Snapshot is the state of a store at one moment. Several goroutines may use it at once. Close
 // releases it.
 type Snapshot struct {
-	reader engine.Snapshot
-	live   *Store // set if the reads follow the store instead of one moment: see Store.Live
-	of     *Store
+	reader  engine.Snapshot
+	live    *Store // set if the reads follow the store instead of one moment: see Store.Live
+	of      *Store
+	touched []byte // see TouchMeta
 	// applied is read when it is needed.
 	applied struct {
 		once  sync.Once
@@ -28,9 +29,11 @@ type Snapshot struct {
 func (s *Store) Snapshot() *Snapshot { return &Snapshot{reader: s.engine.NewSnapshot(), of: s} }
 
 // Sweep is Snapshot for a reader of all rows. It leaves the engine's cache to clients.
-func (s *Store) Sweep() *Snapshot {
-	snap := s.Snapshot()
-	if cached, ok := snap.reader.(engine.Sweeper); ok {
+func (s *Store) Sweep() *Snapshot { return &Snapshot{reader: sweep(s.engine), of: s} }
+
+func sweep(e engine.Engine) engine.Snapshot {
+	snap := e.NewSnapshot()
+	if cached, ok := snap.(engine.Sweeper); ok {
 		cached.Sweep()
 	}
 	return snap
@@ -42,14 +45,13 @@ func (n *Snapshot) Close() { n.reader.Close() }
 // State reads the state from the snapshot's own rows, so it matches the other rows exactly.
 func (n *Snapshot) State() (State, error) { return readState(n.reader) }
 
-// Meta is Store.Meta on the snapshot. It isn't for a Snapshot of Live, which reads through the
-// cache: there the cache's empty entry for an absent key would look like a corrupt row.
+// Meta is Store.Meta on the snapshot.
 func (n *Snapshot) Meta(buf, key []byte) (m event.Meta, buf2 []byte, ok bool, err error) {
 	buf = appendMetaKey(buf[:0], key)
 	size := len(buf)
 	buf, ok, err = n.reader.Get(buf, buf[:size])
 	if err != nil {
-		return m, buf, false, fmt.Errorf("store: read meta of %q: %w", clip(key), err)
+		return m, buf, false, metaError(key, err)
 	}
 	if !ok {
 		return m, buf, false, nil
@@ -162,7 +164,7 @@ func (s *Store) Expired(now int64, limit int, visit func(key []byte, expireAt in
 			var live bool
 			if live, buf, err = expiresAt(snap, buf, key, at); err != nil || !live {
 				stale++
-				return stale < staleAtOnce, err
+				return stale < staleAtOnce, exceptMiss(err)
 			}
 		}
 		limit--
@@ -177,8 +179,7 @@ func (s *Store) due(soonest *[]byte, now int64, visit func(snap engine.Reader, r
 	if bytes.Compare(*soonest, indexAfter(family, now)) >= 0 {
 		return nil
 	}
-	snap := s.engine.NewSnapshot()
-	defer snap.Close()
+	snap := trialReader{s}
 	var first []byte
 	end := indexAfter(family, max(now, now+lookAhead)) // times have an end
 	err := scan(snap, *soonest, end, func(row, _ []byte) (bool, error) {
@@ -200,7 +201,7 @@ func (s *Store) due(soonest *[]byte, now int64, visit func(snap engine.Reader, r
 		first = end
 	}
 	*soonest = first
-	return nil
+	return s.Miss()
 }
 
 // Expiries counts how often a key or a field got an expiry since the store was opened. Only the goroutine that

@@ -72,10 +72,13 @@ type RowReader struct {
 	// before ends the rows, if it isn't empty. The keys from there on are counted before those up
 	// to after.
 	before []byte
-	// only lists the keys that are still to be read, in order, if picked.
+	// only lists the keys that are to be read, in order, if picked.
 	only   [][]byte
 	picked bool
-	most   uint64 // see Truncate
+	// taken counts those that were read, from snap.
+	taken int
+	snap  *Snapshot
+	most  uint64 // see Truncate
 
 	rows  []event.Mutation
 	parts []event.Element
@@ -113,7 +116,9 @@ func (n *Snapshot) Rows(afterKey []byte) (*RowReader, error) {
 	if err != nil {
 		return nil, iterateError(lower, err)
 	}
-	return &RowReader{state: state, reader: n.reader, meta: it, limit: rowsBytes, after: bytes.Clone(afterKey)}, nil
+	return &RowReader{
+		snap: n, state: state, reader: n.reader, meta: it, limit: rowsBytes, after: bytes.Clone(afterKey),
+	}, nil
 }
 
 // FullRows is Rows for a reader that continues from the state exactly as the source does. It leaves
@@ -294,9 +299,9 @@ func (r *RowReader) advance() (more bool) {
 
 // pick moves the iterator to the next of the wanted keys that exists.
 func (r *RowReader) pick() (found bool) {
-	for len(r.only) > 0 && !found {
-		key := r.only[0]
-		r.only = r.only[1:]
+	for ; r.taken < len(r.only) && !found; r.taken++ {
+		r.snap.preloadSeeks(r.taken, r.only)
+		key := r.only[r.taken]
 		found = r.meta.SeekGE(appendMetaKey(nil, key)) && bytes.Equal(r.key(), key)
 		if r.meta.Err() != nil {
 			return false

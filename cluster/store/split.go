@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/maphash"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/engine/preload"
 )
 
 // Split divides a store's rows among the engines of the partitions that will replace it, its children. It copies the
@@ -147,24 +149,41 @@ func (p *Split) Progress() float64 {
 	return (passes + float64(done)/float64(done+left+1)) / 2
 }
 
-// Step copies or compares a slice of about so many rows. It must be called between two commits.
-func (p *Split) Step(rows int) {
+// Step copies or compares a slice of about so many rows. It must be called between two commits. It returns
+// only a miss (see Store.Try), and has done nothing then. Err has the other errors.
+func (p *Split) Step(rows int) error {
 	rows = max(rows, 4*len(p.children)) // each child costs a write or a seek
+	step := p.copy
 	if bytes.Equal(p.copied, endOfRows) {
-		p.err = p.compare(rows)
-		return
+		step = p.compare
 	}
-	if p.copied, p.err = p.slice(p.copied, rows, p.put); p.err == nil {
-		p.err = p.writeChildren()
+	err := step(rows)
+	if !preload.IsMiss(err) {
+		p.err = err
+		return nil
 	}
+	for i := range p.children {
+		p.children[i].batch.Reset()
+		p.children[i].sum = 0
+	}
+	return err
+}
+
+func (p *Split) copy(rows int) error {
+	next, err := p.slice(p.copied, rows, p.put)
+	if err != nil {
+		return err
+	}
+	p.copied = next
+	return p.writeChildren()
 }
 
 // slice visits the next rows of the parent, and returns the row after them.
 func (p *Split) slice(from []byte, rows int, visit func(key, row []byte)) (next []byte, err error) {
-	snap := p.s.Sweep()
+	snap := p.s.trialSweep(p.s.engine.Engine)
 	defer snap.Close()
 	next, size := endOfRows, 0
-	err = scan(snap.reader, from, endOfRows, func(key, row []byte) (bool, error) {
+	err = scan(snap, from, endOfRows, func(key, row []byte) (bool, error) {
 		if rows == 0 || size >= splitBytes {
 			next = slices.Clone(key)
 			return false, nil
@@ -187,23 +206,29 @@ func (p *Split) compare(rows int) error {
 			p.children[i].sum += hashRow(key, row)
 		}
 	})
+	counted := make([]Tally, len(p.children))
 	for i := 0; i < len(p.children) && err == nil; i++ {
-		if err = p.children[i].subtract(p.compared, next); err == nil && p.children[i].sum != 0 {
+		c := &p.children[i]
+		counted[i] = c.keys
+		if err = c.subtract(p.s.trialSweep(c.engine), p.compared, next, &counted[i]); err == nil && c.sum != 0 {
 			err = corruptf("the copy of %s for partition %d differs after row %x", p.s.id, p.numbers.At(uint32(i)),
 				clip(p.compared))
 		}
+		err = exceptMiss(err)
+	}
+	if err = cmp.Or(err, p.s.Miss()); err != nil {
+		return err
+	}
+	for i, keys := range counted {
+		p.children[i].keys = keys
 	}
 	p.compared = next
-	return err
+	return nil
 }
 
-// subtract takes the child's own rows of a slice off its sum, and counts the keys among them.
-func (c *splitChild) subtract(from, to []byte) error {
-	snap := c.engine.NewSnapshot()
+// subtract takes the child's own rows of a slice off its sum, and adds the keys among them to a count. It closes snap.
+func (c *splitChild) subtract(snap engine.Snapshot, from, to []byte, count *Tally) error {
 	defer snap.Close()
-	if cached, ok := snap.(engine.Sweeper); ok {
-		cached.Sweep()
-	}
 	var m event.Meta
 	return scan(snap, from, to, func(key, row []byte) (bool, error) {
 		if !isPrivate(key) {
@@ -213,8 +238,8 @@ func (c *splitChild) subtract(from, to []byte) error {
 			return true, nil
 		}
 		err := decodeMeta(&m, row)
-		if c.keys.Keys++; m.ExpireAt != 0 {
-			c.keys.Expiring++
+		if count.Keys++; m.ExpireAt != 0 {
+			count.Expiring++
 		}
 		return true, err
 	})

@@ -8,13 +8,14 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/engine/preload"
 	"github.com/zankv/zankv/cluster/store/rowcache"
 )
 
 // Store is one partition replica's state over an engine. The package comment says which methods may
 // run concurrently.
 type Store struct {
-	engine engine.Engine
+	engine *preload.Engine
 	id     Identity
 	cache  *Cache
 
@@ -23,9 +24,7 @@ type Store struct {
 	// being written.
 	caching uint64
 	epoch   atomic.Uint64
-	// lastEpoch is epoch without its pauses. It serves guesses, never reads.
-	lastEpoch atomic.Uint64
-	// missed is set when a key's row had to be read from the engine, although the cache could hold it.
+	// missed is set when the engine had a key's row that the cache could hold.
 	missed atomic.Bool
 	state  atomic.Pointer[State]
 	// moment is a commit counter: odd during a commit, even between two. It never repeats a value.
@@ -38,6 +37,7 @@ type Store struct {
 	// Only the goroutine that applies uses these.
 	queue      cleanQueue
 	reclaiming tombstoneSweep
+	trial      *preload.Job // see Try
 	tallies    []*tally
 	split      *Split // nil unless the namespace grows
 	// soonest is at or before every row of the expiry index whose key exists. So Expired reads nothing
@@ -62,7 +62,10 @@ func Open(e engine.Engine, id Identity, cache *Cache) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{engine: e, id: id, cache: cache, queue: cleanQueue{scan: true}, soonest: []byte{famExpiry}, soonestField: []byte{famFieldExpiry}}
+	s := &Store{
+		engine: preload.Wrap(e, cache.Preloads(), collectionOf), id: id, cache: cache, queue: cleanQueue{scan: true},
+		soonest: []byte{famExpiry}, soonestField: []byte{famFieldExpiry},
+	}
 	s.state.Store(&st)
 	if err := s.openIndexes(); err != nil {
 		return nil, err
@@ -104,15 +107,10 @@ func (s *Store) Unchanged(moment uint64) bool { return s.moment.Load() == moment
 // then.
 func (s *Store) SetCaching(on bool) {
 	s.caching = 0
-	if on && s.cache != nil {
+	if on && s.cache != nil && !s.cache.off {
 		s.caching = s.cache.newEpoch()
 	}
-	s.publishEpoch()
-}
-
-func (s *Store) publishEpoch() {
 	s.epoch.Store(s.caching)
-	s.lastEpoch.Store(s.caching)
 }
 
 // Caching reports whether the store uses the cache. Only the goroutine that applies may call it.
@@ -122,16 +120,21 @@ func (s *Store) Caching() bool { return s.caching != 0 }
 // its start and returns it, grown if necessary; m.Value points into it. It allocates nothing if buf
 // has room for key and row. Any goroutine may call it.
 func (s *Store) Meta(buf, key []byte) (m event.Meta, buf2 []byte, ok bool, err error) {
-	return s.meta(buf, key, false)
+	return s.meta(s.engine, buf, key, false)
+}
+
+// LiveMeta is Meta for the goroutine that applies: see Try.
+func (s *Store) LiveMeta(buf, key []byte) (m event.Meta, buf2 []byte, ok bool, err error) {
+	return s.meta(trialReader{s}, buf, key, false)
 }
 
 // LoadMeta is Meta for a client's read: it adds the row to the cache if that lacks it. A write uses
 // Meta, because its commit adds the new row.
 func (s *Store) LoadMeta(buf, key []byte) (m event.Meta, buf2 []byte, ok bool, err error) {
-	return s.meta(buf, key, true)
+	return s.meta(s.engine, buf, key, true)
 }
 
-func (s *Store) meta(buf, key []byte, load bool) (m event.Meta, buf2 []byte, ok bool, err error) {
+func (s *Store) meta(from engine.Reader, buf, key []byte, load bool) (m event.Meta, buf2 []byte, ok bool, err error) {
 	epoch := s.epoch.Load()
 	buf = binary.LittleEndian.AppendUint64(buf[:0], epoch)
 	buf = appendMetaKey(buf, key)
@@ -143,14 +146,16 @@ func (s *Store) meta(buf, key []byte, load bool) (m event.Meta, buf2 []byte, ok 
 	}
 	if !hit {
 		moment, still := s.Moment()
-		buf, ok, err = s.engine.Get(buf, buf[epochSize:n])
+		buf, ok, err = from.Get(buf, buf[epochSize:n])
 		if err != nil {
-			return m, buf, false, fmt.Errorf("store: read meta of %q: %w", clip(key), err)
+			return m, buf, false, metaError(key, err)
 		}
-		if ok && epoch != 0 {
-			s.noteMiss(len(buf))
+		if ok && epoch != 0 && len(buf) <= rowcache.MaxEntry {
+			if !s.missed.Load() { // readers share the flag's cache line
+				s.missed.Store(true)
+			}
 			if load && still {
-				s.load(moment, buf[:n], buf[n:], (*rowcache.Cache).Offer)
+				s.load(moment, buf[:n], buf[n:])
 			}
 		}
 	}
@@ -163,6 +168,14 @@ func (s *Store) meta(buf, key []byte, load bool) (m event.Meta, buf2 []byte, ok 
 	return m, buf, true, nil
 }
 
+// metaError names the key in an error. A miss is too frequent for that, and nobody reads its text.
+func metaError(key []byte, err error) error {
+	if preload.IsMiss(err) {
+		return err
+	}
+	return fmt.Errorf("store: read meta of %q: %w", clip(key), err)
+}
+
 // clip shortens a key for an error text.
 func clip(key []byte) []byte { return key[:min(len(key), 128)] }
 
@@ -172,7 +185,7 @@ func clip(key []byte) []byte { return key[:min(len(key), 128)] }
 func (s *Store) Tombstone(buf, key []byte) (m event.Meta, buf2 []byte, ok bool, err error) {
 	buf = appendTombstoneKey(buf[:0], key)
 	n := len(buf)
-	buf, ok, err = cached{s}.Get(buf, buf[:n])
+	buf, ok, err = cached{s: s, below: s.engine}.Get(buf, buf[:n])
 	if err != nil {
 		return m, buf, false, fmt.Errorf("store: read tombstone of %q: %w", clip(key), err)
 	}

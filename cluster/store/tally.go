@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/engine"
 )
 
 // A range delete needs exact counts, and counting millions of keys takes seconds. A tally counts them
@@ -76,7 +77,7 @@ func (t *tally) is(start, end []byte) bool {
 // needn't look at their rows.
 func (t *tally) advance(s *Store, state *State) error {
 	mixed := state.Expiring != 0 && state.Expiring != state.Keys
-	keys, expiring, next, err := s.countSlice(t.counted, t.end, mixed)
+	keys, expiring, next, err := countSlice(s.trialSweep(s.engine.Engine), t.counted, t.end, mixed)
 	if err != nil {
 		return err
 	}
@@ -93,17 +94,16 @@ func (t *tally) advance(s *Store, state *State) error {
 // CountSlice counts the first slice of the keys in [start, end), including expired keys. next is the key
 // that follows, or nil. It leaves the engine's cache to clients. Any goroutine may call it.
 func (s *Store) CountSlice(start, end []byte) (keys int64, next []byte, err error) {
-	keys, _, next, err = s.countSlice(start, end, false)
+	keys, _, next, err = countSlice(sweep(s.engine), start, end, false)
 	return keys, next, err
 }
 
 // countSlice counts the keys with an expiry only on demand. Otherwise the engine counts by itself,
-// which is faster.
-func (s *Store) countSlice(start, end []byte, expiries bool) (keys, expiring int64, next []byte, err error) {
-	snap := s.Sweep()
+// which is faster. It closes snap.
+func countSlice(snap engine.Snapshot, start, end []byte, expiries bool) (keys, expiring int64, next []byte, err error) {
 	defer snap.Close()
 	lower, upper := keyRange([]byte{famMeta}, start, end)
-	it, err := snap.reader.NewIterator(lower, upper)
+	it, err := snap.NewIterator(lower, upper)
 	if err != nil {
 		return 0, 0, nil, iterateError(lower, err)
 	}

@@ -82,19 +82,9 @@ func (c *cleaner) reclaim() error {
 	if len(q.at) == 0 {
 		q.at, q.next = append(q.at, famTombstone), c.s.Watermark()
 	}
-	ended := true
-	err := scan(c.s.engine, q.at, []byte{famTombstone + 1}, func(key, row []byte) (bool, error) {
-		if c.left <= 0 {
-			ended = false
-			q.at = append(q.at[:0], key...)
-			return false, nil
-		}
-		c.left--
+	ended, err := c.removeStale(&q.at, []byte{famTombstone + 1}, func(key, row []byte) (bool, error) {
 		gone, err := forgotten(key, row, q.next)
-		if gone {
-			c.batch.Delete(key)
-		}
-		return err == nil, err
+		return !gone, err
 	})
 	if err == nil && ended {
 		q.at, q.swept = q.at[:0], q.next

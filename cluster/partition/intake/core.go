@@ -5,6 +5,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/engine/preload"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -24,6 +25,11 @@ type Tasks interface {
 	Run(ctx context.Context, t *Task) error
 	// Read calls f with the applied state. The store isn't replaced or closed before f returns.
 	Read(f func(*store.Store) error) error
+	// SlowDisk and Preload are those of store.Store.
+	SlowDisk() bool
+	Preload(rehearse func(rows *store.Snapshot)) *preload.Job
+	// LogsOldValues reports whether Emit has lately read the whole content of keys.
+	LogsOldValues() bool
 	// Leading reports whether the replica serves as the leader.
 	Leading() bool
 }

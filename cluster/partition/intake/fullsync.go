@@ -136,7 +136,7 @@ func (r *Receiver) ReplayChunk(ctx context.Context, chunk *Chunk) (Replayed, err
 	c := &chunkCall{r: r, chunk: chunk, rowKey: senderRowKey(chunk.Sender), highest: highest}
 	var all Replayed
 	for {
-		if err := r.core.Run(ctx, r.task(Barrier, c.rowKey, c.run)); err != nil {
+		if err := r.runLoaded(ctx, r.task(Barrier, c.rowKey, c.run), r.core.Preload(c.touchRows)); err != nil {
 			return all, r.senderError(chunk.Sender, err)
 		}
 		all.Sender = c.done.Sender

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/engine/preload"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -29,11 +30,15 @@ func (r *Receiver) Replay(ctx context.Context, rng *Range) (Replayed, error) {
 		return Replayed{}, r.senderError(rng.Sender, err)
 	}
 	c := &rangeCall{r: r, rng: rng, rowKey: senderRowKey(rng.Sender), highest: highest}
+	turns := newTurnLoader(r.core, rng)
+	defer turns.close()
 	var all Replayed
 	for {
 		t := r.task(Writes, c.rowKey, c.run)
 		t.Keys = c.eachKey
-		if err := r.core.Run(ctx, t); err != nil {
+		var rows *preload.Job
+		c.turn, rows = turns.next(all.Sender.Reached)
+		if err := r.runLoaded(ctx, t, rows); err != nil {
 			return all, r.senderError(rng.Sender, err)
 		}
 		all.Sender = c.done.Sender
@@ -50,6 +55,7 @@ type rangeCall struct {
 	rng     *Range
 	rowKey  string
 	highest int64 // highest version in the range
+	turn    int   // mutations that one turn decides
 	// term is the term in which the versions got this partition's cluster numbers; nil if they
 	// haven't.
 	term *term

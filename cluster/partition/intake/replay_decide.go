@@ -39,7 +39,7 @@ func (c *rangeCall) decide(p *replaying, at *store.Sender, start savepoint) (end
 			}
 			step := p.savepoint(before, decided)
 			if last < 0 || s.Event.Mutations[last].Group != m.Group {
-				if groups = step; decided >= rangeMutations {
+				if groups = step; decided >= c.turn {
 					return groups, false, nil
 				}
 			}

@@ -22,7 +22,11 @@ func (s *Server) Registers(ctx context.Context, req *comparepb.RegistersRequest)
 			return err
 		}
 		r := stateReader{snap: snap, names: state.Clusters}
-		for i, one := range req.GetRegisters() {
+		registers := req.GetRegisters()
+		for i, one := range registers {
+			snap.PreloadAhead(i, len(registers), func(rows *store.Snapshot, i int) {
+				_, _ = (&stateReader{snap: rows, names: state.Clusters}).register(registers[i])
+			})
 			v, err := r.register(one)
 			if err != nil {
 				return err

@@ -82,6 +82,18 @@ func (c *Cache) Has(key []byte) bool {
 	return slot != nil
 }
 
+// Peek is Get for a rehearsal of a read. Stats doesn't count it.
+func (c *Cache) Peek(dst, key []byte) (value []byte, ok bool) {
+	s, hash := c.lock(key)
+	defer s.Unlock()
+	slot, e := s.find(hash, key)
+	if slot == nil {
+		return dst, false
+	}
+	e.setState(used)
+	return append(dst, e.value()...), true
+}
+
 // Get appends the key's value to dst. key may be a part of dst.
 func (c *Cache) Get(dst, key []byte) (value []byte, ok bool) {
 	s, hash := c.lock(key)

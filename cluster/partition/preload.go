@@ -1,0 +1,84 @@
+package partition
+
+import (
+	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/engine/preload"
+	"github.com/zankv/zankv/cluster/store"
+)
+
+// This file preloads rows on other goroutines than the replica's. DESIGN.md has the whole picture.
+
+// SlowDisk reports whether Preload does anything at the moment.
+func (a *applier) SlowDisk() bool {
+	s := a.lastStore.Load()
+	return s != nil && s.SlowDisk()
+}
+
+// Preload loads the rows of commands that are about to run into the caches, side by side.
+func (a *applier) Preload(commands []command.Queued) {
+	r := a.newRehearsal(rehearsedWalk)
+	a.preload(func(rows *store.Snapshot) { r.run(rows, commands) }).Release()
+}
+
+// preloadRead loads the rows of a read that looks up several keys or elements. The caller releases the job.
+func (a *applier) preloadRead(req *command.Request) *preload.Job {
+	const fewArgs = 4 // a name, a key, and two elements
+	if !a.SlowDisk() || req.Spec.Scope != command.ScopeKeys {
+		return nil
+	}
+	several := severalKeys(req.Spec, len(req.Args)) || req.Spec.Flags&command.MovableKeys != 0
+	if !several && len(req.Args) <= fewArgs {
+		return nil
+	}
+	r := a.newRehearsal(rehearsedWalk)
+	if !several {
+		r.walked = 0 // a single walk overlaps with nothing
+	}
+	return a.preload(func(rows *store.Snapshot) { r.run(rows, []command.Queued{{Spec: req.Spec, Args: req.Args}}) })
+}
+
+// fetchKeys reads the first keys of a lane on its caller's goroutine, if they probably lie in the page cache. Such a
+// read doesn't wait, but its CPU time would make the replica's goroutine the bottleneck. It may return nil.
+func (a *applier) fetchKeys(reqs []*command.Request) *laneReads {
+	const mostKeys = 1024
+	if !a.uncached.Load() || a.SlowDisk() || fewRows(reqs) {
+		return nil
+	}
+	if reqs[0].Spec.Flags&command.Blocking != 0 { // CLIENT UNBLOCK must find it in the replica
+		return nil
+	}
+	s, left := a.lastStore.Load(), mostKeys
+	r := &laneReads{trial: trial{s.NewJob(preload.Foreground), s}}
+	for ; r.rehearsed < len(reqs) && left > 0; r.rehearsed++ {
+		eachKey(reqs[r.rehearsed], func(key []byte) bool {
+			if left--; !s.Fetch(r.job, key) {
+				left = 0
+			}
+			return left > 0
+		})
+	}
+	return r
+}
+
+// preload is store.Store.Preload for a caller that doesn't hold the state lock.
+func (a *applier) preload(work func(rows *store.Snapshot)) *preload.Job {
+	s := a.lastStore.Load()
+	if s == nil || !s.SlowDisk() {
+		return nil
+	}
+	job := s.NewJob(preload.Foreground)
+	a.rehearse(s, job, work)
+	return job
+}
+
+// rehearse loads the rows that work reads. It holds the state lock for the work, but not while it waits for the disk.
+func (a *applier) rehearse(s *store.Store, job *preload.Job, work func(rows *store.Snapshot)) {
+	rows := s.Cached(job)
+	job.Rehearse(func() {
+		a.state.RLock()
+		defer a.state.RUnlock()
+		if a.store == s {
+			work(rows)
+		}
+	})
+}

@@ -1,0 +1,198 @@
+package partition
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/zankv/zankv/cdc/event/limits"
+	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/engine/preload"
+	"github.com/zankv/zankv/cluster/store"
+)
+
+// On a slow disk, requests are evaluated from the caches alone. One that misses is reverted, and its lane waits while
+// another goroutine loads the rows of that request and the next ones.
+const (
+	// A rehearsal ends with the request that reaches either bound.
+	rehearsedCommands, rehearsedBytes = 128, 256 << 10
+	// After manyMisses a request gets a rehearsal of its own, which follows long walks.
+	manyMisses = 4
+	// mostWasted is the time of reverted evaluations after which a request reads in place.
+	mostWasted = 50 * time.Millisecond
+	// smallCollection is the size up to which the keys of a function are preloaded with their elements.
+	smallCollection = 128
+)
+
+// laneReads is the state of a lane that has missed.
+type laneReads struct {
+	trial
+	loading bool // another goroutine has the job
+	// rehearsed is the index of the first request that the job has no rows for.
+	rehearsed int
+	// These belong to the request that has missed. It must make the same random choices again.
+	seed   uint64
+	misses int
+	wasted time.Duration
+}
+
+// release drops the loaded rows. It does nothing for nil.
+func (r *laneReads) release() {
+	if r != nil && !r.loading {
+		r.job.Release()
+	}
+}
+
+func (l *lane) loading() bool { return l.reads != nil && l.reads.loading }
+
+// keepsRank reports whether later writers must wait while a request's rows are loaded. Most requests count as
+// arriving after that: otherwise all writers of one large collection would wait for each other's reads.
+func (l *lane) keepsRank(req *command.Request) bool {
+	return l.resume != nil || !req.Alone && demands(req)&(command.Blocking|command.Barrier) != 0
+}
+
+// missLoader evaluates requests without waiting for the disk.
+type missLoader struct {
+	applier   *applier
+	evaluator *evaluator
+	spare     *laneReads // for the next lane that misses
+	loaded    func()     // is called on the replica's goroutine when a lane can go on
+}
+
+// evaluate is evaluator.evaluate for the newest request of a lane. After a miss, nothing has changed, and the lane is
+// loading.
+func (m *missLoader) evaluate(l *lane, req *command.Request, b *batch) (c *command.Context, err error) {
+	s, r := m.applier.store, l.reads
+	if r == nil {
+		r = m.spare
+	}
+	// What was read ahead is valid only at this moment.
+	if r.begin(s, preload.Foreground) && r.wasted < mostWasted && l.ahead == nil {
+		if c, err = m.try(r, l, req, b); preload.IsMiss(err) {
+			if r == m.spare {
+				l.reads, m.spare = r, new(laneReads)
+			}
+			m.load(l)
+			return c, err
+		}
+		r.job.Renew()
+	} else {
+		c, err = m.evaluator.evaluate(l, req, b)
+	}
+	if r.seed, r.misses, r.wasted = 0, 0, 0; l.next >= r.rehearsed || c.Block.Wanted {
+		l.reads.release()
+	}
+	return c, err
+}
+
+func (m *missLoader) try(r *laneReads, l *lane, req *command.Request, b *batch) (c *command.Context, err error) {
+	eval := m.evaluator
+	if !repeatable(req) {
+		if err := r.of.Try(r.job, func() error { return touchKeys(r.of, req) }); err != nil {
+			return &eval.ctx, err
+		}
+		return eval.evaluate(l, req, b)
+	}
+	if r.seed == 0 {
+		r.seed = rand.Uint64()
+	}
+	eval.random.Seed(r.seed, r.seed)
+	began := time.Now()
+	err = r.of.Try(r.job, func() (err error) {
+		c, err = eval.evaluate(l, req, b)
+		return err
+	})
+	if err != nil {
+		r.wasted += time.Since(began)
+	}
+	return c, err
+}
+
+// repeatable reports whether all that a request does can be reverted. A function may change its library's variables,
+// and the commands about scripts and the feed's groups change what the leader remembers.
+func repeatable(req *command.Request) bool {
+	lasts := func(q command.Queued) bool {
+		return q.Spec.Flags&command.OnFeed != 0 ||
+			q.Spec.Flags&command.Scripted != 0 && !strings.HasPrefix(q.Spec.Name, "eval")
+	}
+	return !lasts(command.Queued{Spec: req.Spec}) && !slices.ContainsFunc(req.Queue, lasts)
+}
+
+// touchKeys reads the keys that a request names, and returns a miss or nil.
+func touchKeys(s *store.Store, req *command.Request) error {
+	rows := s.Live(nil)
+	eachKey(req, func(key []byte) bool {
+		if m, ok := rows.TouchMeta(key); ok && m.Count <= smallCollection {
+			rows.TouchElements(key, &m, store.Range{})
+		}
+		return true
+	})
+	return s.Miss()
+}
+
+// load has the misses of a lane's newest request loaded, with those that a rehearsal finds.
+func (m *missLoader) load(l *lane) {
+	a, r := m.applier, l.reads
+	var commands []command.Queued
+	at, walked := l.next-1, rehearsedWalk
+	switch r.misses++; {
+	case at >= r.rehearsed && !fewRows(l.reqs[at:]):
+		commands, r.rehearsed = copyCommands(l.reqs, at)
+	case r.misses == manyMisses:
+		commands, _ = copyCommands(l.reqs[:at+1], at)
+		walked = longRehearsedWalk
+	}
+	r.loading = true
+	a.tasks.Go(func() {
+		if len(commands) > 0 {
+			rehearsal := a.newRehearsal(walked)
+			a.rehearse(r.of, r.job, func(rows *store.Snapshot) { rehearsal.run(rows, commands) })
+		} else {
+			r.job.Load()
+		}
+		a.box.call(func() {
+			if r.loading = false; l.next == len(l.reqs) { // it has failed meanwhile
+				r.release()
+			}
+			m.loaded()
+		})
+	})
+}
+
+// fewRows reports whether some requests are at most one short command, which finds its rows by itself as quickly.
+func fewRows(reqs []*command.Request) bool {
+	const fewArgs = 6
+	if len(reqs) != 1 {
+		return len(reqs) == 0
+	}
+	spec, args := reqs[0].Spec, len(reqs[0].Args)
+	return args <= fewArgs && !isTransaction(reqs[0]) && !severalKeys(spec, args) && spec.Flags&command.MovableKeys == 0
+}
+
+var exists = command.Lookup([]byte("exists"))
+
+// copyCommands returns the commands of the requests from an index on, and the index after them. They are copies,
+// because the requests may be answered during the rehearsal.
+func copyCommands(reqs []*command.Request, at int) (commands []command.Queued, end int) {
+	size := 0
+	add := func(spec *command.Spec, args ...[]byte) {
+		args = slices.Clone(args)
+		for i, arg := range args {
+			args[i] = bytes.Clone(arg[:min(len(arg), max(limits.Key, limits.SubKey))]) // a longer one is a value
+		}
+		commands, size = append(commands, command.Queued{Spec: spec, Args: args}), size+sizeOf(args)
+	}
+	for ; at < len(reqs) && len(commands) < rehearsedCommands && size < rehearsedBytes; at++ {
+		req := reqs[at]
+		add(req.Spec, req.Args...)
+		for _, q := range req.Queue {
+			add(q.Spec, q.Args...)
+		}
+		for _, w := range req.Watched {
+			add(exists, nil, w.Key)
+		}
+	}
+	return commands, at
+}

@@ -1,0 +1,183 @@
+package store
+
+import (
+	"bytes"
+
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/engine/preload"
+)
+
+// SlowDisk reports whether rows should be preloaded. Any goroutine may call it, NewJob and StopJobs, even after
+// the engine is closed.
+func (s *Store) SlowDisk() bool { return s.engine.Slow() }
+
+// NewJob returns a job for Fetch, and on a slow disk for Try and Cached.
+func (s *Store) NewJob(priority preload.Priority) *preload.Job { return s.engine.NewJob(priority) }
+
+// StopJobs ends all preloading, before the store is abandoned.
+func (s *Store) StopJobs() { s.engine.Stop() }
+
+// Try calls work. Meanwhile the methods that only the goroutine that applies may call, and the snapshots of Live,
+// read through a job: they return its misses as errors, and may be called again later. If the job is spent, they
+// read in place. Only that goroutine may call Try, and work must not use an Apply.
+func (s *Store) Try(job *preload.Job, work func() error) error {
+	if !job.Spent() {
+		s.trial = job
+		defer func() { s.trial = nil }()
+	}
+	return work()
+}
+
+// Miss returns the first miss within the current call of Try, or nil.
+func (s *Store) Miss() error {
+	if s.trial == nil {
+		return nil
+	}
+	return s.trial.Miss()
+}
+
+// trialReader reads the engine for the goroutine that applies.
+type trialReader struct{ s *Store }
+
+func (r trialReader) Get(dst, key []byte) ([]byte, bool, error) {
+	if r.s.trial != nil {
+		return r.s.trial.Get(dst, key)
+	}
+	return r.s.engine.Get(dst, key)
+}
+
+func (r trialReader) NewIterator(lower, upper []byte) (engine.Iterator, error) {
+	if r.s.trial != nil {
+		return r.s.trial.NewIterator(lower, upper)
+	}
+	return r.s.engine.NewIterator(lower, upper)
+}
+
+// trialSweep is trialReader for long walks, over the store's engine or a copy's. The caller closes it.
+func (s *Store) trialSweep(e engine.Engine) engine.Snapshot {
+	if s.trial != nil {
+		return overlaid{Reader: s.trial.Sweep(e)}
+	}
+	return sweep(e)
+}
+
+// Cached returns a view of the applied state that reads through a job. Its reads may see different states, so
+// it serves only to find misses. Any goroutine may call it.
+func (s *Store) Cached(job *preload.Job) *Snapshot {
+	return &Snapshot{reader: overlaid{Reader: cached{s: s, below: job, unseen: true}}, live: s, of: s}
+}
+
+// Preload loads the rows that rehearse reads, side by side, if the disk is slow. They stay until the caller
+// releases the job, which may be nil. Any goroutine may call Preload.
+func (s *Store) Preload(rehearse func(rows *Snapshot)) *preload.Job {
+	if !s.SlowDisk() {
+		return nil
+	}
+	job := s.NewJob(preload.Foreground)
+	rows := s.Cached(job)
+	job.Rehearse(func() { rehearse(rows) })
+	return job
+}
+
+// TakeMissed reports whether the cache has lacked a key's row since the last call.
+func (s *Store) TakeMissed() bool { return s.missed.Swap(false) }
+
+// Fetch has a job read a key's meta row at once, unless the cache has it. It returns false if further keys aren't
+// worth that. Any goroutine may call it.
+func (s *Store) Fetch(job *preload.Job, key []byte) bool {
+	var buf [epochSize + cachedKey]byte
+	epoch := s.epoch.Load()
+	if epoch != 0 && s.cache.rows.Has(appendMetaKey(appendCacheKey(buf[:0], epoch, nil), key)) {
+		return true
+	}
+	return job.Fetch(appendMetaKey(make([]byte, 0, 1+len(key)), key)) && !s.SlowDisk()
+}
+
+// preloadKeys is the number of keys that a reader of a snapshot preloads at a time.
+const preloadKeys = 128
+
+// PreloadAhead is called before the snapshot reads the i-th of count items, for each in order. From time to time
+// it loads the next ones into the engine's caches. touch rehearses the reads of one item.
+func (n *Snapshot) PreloadAhead(i, count int, touch func(rows *Snapshot, i int)) {
+	if i%preloadKeys != 0 || n.of == nil || !n.of.SlowDisk() {
+		return
+	}
+	job := n.of.NewJob(preload.Foreground)
+	defer job.Release()
+	rows := &Snapshot{reader: overlaid{Reader: job}, live: n.of, of: n.of} // a snapshot has no cache of rows
+	job.Rehearse(func() {
+		for at := i; at < min(i+preloadKeys, count); at++ {
+			touch(rows, at)
+		}
+	})
+}
+
+// preloadSeeks is PreloadAhead for whole keys that an iterator reads. A seek needs more blocks than a get.
+func (n *Snapshot) preloadSeeks(i int, keys [][]byte) {
+	n.PreloadAhead(i, len(keys), func(rows *Snapshot, i int) {
+		_ = rows.Keys(keys[i], func(key []byte, m *event.Meta) bool {
+			if bytes.Equal(key, keys[i]) {
+				rows.TouchElements(key, m, Range{})
+			}
+			return false
+		})
+	})
+}
+
+// TouchMeta reads a key's meta row in a rehearsal. ok is false if that has missed, or the key is absent. The value
+// is valid until the next Touch. All those methods are for one goroutine.
+func (n *Snapshot) TouchMeta(key []byte) (m event.Meta, ok bool) {
+	var err error
+	m, n.touched, ok, err = n.Meta(n.touched, key)
+	if err == nil && !ok {
+		_, n.touched, _, _ = n.Tombstone(n.touched, key)
+	}
+	return m, ok
+}
+
+// TouchElement is TouchMeta for an element.
+func (n *Snapshot) TouchElement(key []byte, m *event.Meta, sub []byte) {
+	_, buf, ok, err := n.Element(n.touched, key, m, sub)
+	if n.touched = buf; err == nil && !ok {
+		_, n.touched, _ = n.ElementTombstone(buf, key, sub)
+	}
+}
+
+// touchedBytes bounds a walk in a rehearsal.
+const touchedBytes = 256 << 10
+
+// TouchElements is TouchMeta for the first elements of a range.
+func (n *Snapshot) TouchElements(key []byte, m *event.Meta, in Range) {
+	left := touchedBytes
+	_ = n.Elements(key, m, in, func(sub []byte, e *Element) bool {
+		left -= partBytes + len(sub) + len(e.Value)
+		return left > 0
+	})
+}
+
+// TouchKey is TouchMeta with the key's first elements.
+func (n *Snapshot) TouchKey(key []byte) {
+	if m, ok := n.TouchMeta(key); ok {
+		n.TouchElements(key, &m, Range{})
+	}
+}
+
+// collectionOf returns the prefix that an element's row shares with the others of its key, or else the whole row.
+func collectionOf(row []byte) []byte {
+	if len(row) > 0 && row[0] == famElement {
+		var key [64]byte
+		if _, rest, ok := cutEscaped(key[:0], row[1:]); ok {
+			return row[:len(row)-len(rest)]
+		}
+	}
+	return row
+}
+
+// exceptMiss lets work go on after a miss, to find further ones. It has to ask for Store.Miss at its end.
+func exceptMiss(err error) error {
+	if preload.IsMiss(err) {
+		return nil
+	}
+	return err
+}
