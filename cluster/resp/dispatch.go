@@ -147,6 +147,9 @@ func (c *conn) keyed(spec *command.Spec, args [][]byte, stale bool) (problem str
 	case spec.Flags&command.NumericScan != 0:
 		c.round.single(&t, spec, withoutEmptyCount(args), stale)
 	default:
+		if c.meter.took >= slowCommand {
+			c.ahead.preload(&c.in, &t, spec, args)
+		}
 		if spec.Flags&(command.Write|command.ManyRows|command.Scripted) == 0 { // it reads the cache of rows
 			c.ahead.prefetch(&c.in, &t, args[0], keys.pos(0))
 		}

@@ -276,7 +276,10 @@ func (a *asker) expire(now time.Time) {
 // it doesn't, the leader answers the next attempt.
 func (ls *lanes) readHere(l *lane) {
 	reached := l.exec.Reach(l.point)
-	for _, k := range l.calls {
+	for i, k := range l.calls {
+		if i > 0 { // see preloadConfirmed
+			maybePreload(l.exec, l.reqs, i)
+		}
 		k.AsOf = l.point.Now
 		if !reached || !readBounded(l.exec, &k.Request, k.mayBeLarge(), &k.isLarge) {
 			k.Outcome, l.atLeader = command.Elsewhere, true

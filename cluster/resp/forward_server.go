@@ -321,6 +321,23 @@ func (v *servedStream) run(l *forwardpb.Lane) {
 		v.runBlocking(l.Id, exec, reqs)
 		return
 	}
+	if onSlowDisk(exec) != nil && onlyReads(reqs) { // the stream has the lanes of all clients of a node
+		v.held.Go(func() { v.runRequests(l, exec, reqs, account) })
+		return
+	}
+	v.runRequests(l, exec, reqs, account)
+}
+
+func onlyReads(reqs []*command.Request) bool {
+	return !slices.ContainsFunc(reqs, func(req *command.Request) bool {
+		return req.Spec.Flags&command.Write != 0 || req.Spec == command.Exec
+	})
+}
+
+// runRequests runs the requests of a lane that doesn't block.
+func (v *servedStream) runRequests(
+	l *forwardpb.Lane, exec Executor, reqs []*command.Request, account *command.Account,
+) {
 	large := make([]bool, len(reqs))
 	left := readAtOnce(exec, l, reqs, large)
 	if len(left) == 0 {
@@ -337,11 +354,11 @@ func (v *servedStream) run(l *forwardpb.Lane) {
 // readAtOnce answers the reads at the front of a lane that has no writes, and returns the requests
 // to submit. In large it marks the reads whose reply the other node must ask for in parts.
 func readAtOnce(exec Executor, l *forwardpb.Lane, reqs []*command.Request, large []bool) (left []*command.Request) {
-	reads := true
-	for _, req := range reqs {
-		reads = reads && req.Spec.Flags&command.Write == 0 && req.Spec != command.Exec
-	}
+	reads := onlyReads(reqs)
 	for i, req := range reqs {
+		if reads {
+			maybePreload(exec, reqs, i)
+		}
 		if req.Outcome == command.Answered {
 			continue
 		}

@@ -16,6 +16,7 @@ func (rd *round) scatter(t *target, spec *command.Spec, args [][]byte, stale boo
 	rd.separateLargeReads(spec.Flags&command.Write != 0)
 	whole := rd.newWhole(spec, args)
 	rd.split(whole, t, args, stale)
+	preloadParts(rd.srv.backend, whole)
 	for _, part := range whole.parts {
 		rd.start(part)
 	}

@@ -129,6 +129,7 @@ func (ls *lanes) run() {
 			ls.wait.prepareAttempt()
 		}
 		started := ls.attempt()
+		preloadConfirmed(ls.all[:ls.open])
 		for _, l := range ls.all[:ls.open] {
 			if l.point.Term != 0 {
 				ls.readHere(l)

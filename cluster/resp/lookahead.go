@@ -10,12 +10,13 @@ import (
 // lookahead finds the keys of the next reads in the query buffer, so that their rows are prefetched
 // together. It only guesses: the commands are parsed again and checked when their turn comes.
 type lookahead struct {
-	parser parser // is at the end of the last command that was looked at in this round
-	rows   store.Prefetcher
+	parser    parser // is at the end of the last command that was looked at in this round
+	rows      store.Prefetcher
+	preloaded int // the end of the last command that was preloaded in this round
 }
 
 // restart forgets the position, because the query buffer moves between rounds.
-func (la *lookahead) restart() { la.parser.pos = 0 }
+func (la *lookahead) restart() { la.parser.pos, la.preloaded = 0, 0 }
 
 // prefetch is called for a read, whose first key is the argument keyAt. It prefetches the rows for the
 // commands of the same name that follow in the buffer, unless an earlier call has covered the next one.

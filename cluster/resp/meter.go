@@ -21,8 +21,9 @@ type meter struct {
 	srv       *Server
 	session   *session
 	client    net.Conn
-	addr      string // of client, once the slow log needed it
-	began     int64  // start of the current command, in ns since the server's start
+	addr      string        // of client, once the slow log needed it
+	began     int64         // start of the current command, in ns since the server's start
+	took      time.Duration // the dispatch of the previous one
 	tally     tally
 	spec      *command.Spec // the latest command
 	specCalls uint64        // its consecutive calls that aren't in the server's figures yet
@@ -75,6 +76,7 @@ func (m *meter) restart() { m.began = m.srv.sinceStart() }
 func (m *meter) timed(spec *command.Spec, args [][]byte, k *call, failed bool) {
 	begun := m.began
 	m.restart()
+	m.took = time.Duration(m.began - begun)
 	switch {
 	case k == nil || k.Spec == nil || k.begun != 0:
 		m.note(spec, m.began-begun, args, failed)
