@@ -150,7 +150,8 @@ func runNode(c *cli.Context) (err error) {
 		Etcd: conf.EtcdAddresses, Drivers: store.Drivers(),
 		SyncRole: syncRole(conf, shared.Parts.Changefeeds, tls, log), ProbeDisk: true, AuditFile: conf.AuditLogFile,
 		Memory: shared.Parts, Guard: shared.Guard, Gauge: shared.Gauge, EngineMemory: shared.Rocks.Use,
-		Tick: time.Duration(conf.TickMS) * time.Millisecond, ElectionTicks: conf.ElectionTick,
+		EngineReads: shared.Rocks.ReadStats,
+		Tick:        time.Duration(conf.TickMS) * time.Millisecond, ElectionTicks: conf.ElectionTick,
 		LogDiskBytes: conf.WALMaxDiskBytes,
 		Retention: partition.Retention{
 			Age: meta.RetainFor(conf.WALRetainSeconds), Bytes: conf.WALRetainBytes,

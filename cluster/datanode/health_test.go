@@ -187,7 +187,8 @@ func TestMonitoringManual(t *testing.T) {
 			for _, name := range regexp.MustCompile(`zankv_[a-z_]*[a-z]`).FindAllString(text, -1) {
 				ofDrivers := strings.HasPrefix(name, "zankv_placedriver_") // their package checks those
 				ofImports := strings.HasPrefix(name, "zankv_import_")      // cli/test/importtest checks those
-				if !has(metrics, strings.TrimSuffix(name, "_bucket")) && name != "zankv_health_finding" && !ofDrivers && !ofImports {
+				family := regexp.MustCompile(`_seconds_(bucket|sum|count)$`).ReplaceAllString(name, "_seconds")
+				if !has(metrics, family) && name != "zankv_health_finding" && !ofDrivers && !ofImports {
 					missing = append(missing, name)
 				}
 			}

@@ -240,12 +240,14 @@ func (n *Node) wireMonitor(started time.Time) {
 	n.health = monitor.NewHealth(monitor.HealthOptions{
 		Self: n.self, Meta: n.known, Table: n.table, Log: n.log, Raft: n.raft, Space: n.space, Latency: n.latency,
 		Front: n.front, Gate: n.gate, Keeper: n.keeper, Scrubs: n.admin.Scrubs, Clocks: n.clocks, Feeds: n.knownFeeds,
+		EngineReads: o.engineReads,
 	})
 	n.stats = monitor.Stats{
 		Self: n.self, ClusterID: o.ClusterID, Started: started, Now: o.clock(), Meta: n.known, Table: n.table,
 		Log: n.log, Transport: n.transport, Space: n.space, Latency: n.latency, Front: n.front, Cache: n.cache,
 		Feeds: n.feeds, Clusters: n.clusters, Surveys: n.admin.Surveys, Health: n.health,
 		Guard: o.Guard, Memory: o.Memory, EngineName: o.EngineName, EngineMemory: o.EngineMemory,
-		Parts: metric.Collectors{n.admin.Scrubs.Collect, n.clusters.Collect, n.feeds.Collect},
+		EngineReads: o.engineReads,
+		Parts:       metric.Collectors{n.admin.Scrubs.Collect, n.clusters.Collect, n.feeds.Collect},
 	}
 }

@@ -62,6 +62,8 @@ type Options struct {
 	Guard        *memory.Guard
 	Gauge        memory.Gauge
 	EngineMemory func() memory.Parts
+	// EngineReads describes the reads of the engines. It may be nil.
+	EngineReads func() engine.ReadStats
 	// LogDiskBytes caps the log's disk space (default: a quarter of the disk, at most 16 GiB). It
 	// overrides every reason to keep entries. A lack of free space lowers it.
 	LogDiskBytes int64
@@ -201,3 +203,10 @@ type (
 	SyncSource = georep.SyncSource
 	Syncer     = georep.Syncer
 )
+
+func (o *Options) engineReads() engine.ReadStats {
+	if o.EngineReads == nil {
+		return engine.ReadStats{}
+	}
+	return o.EngineReads()
+}

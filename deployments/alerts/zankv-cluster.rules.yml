@@ -364,6 +364,15 @@ groups:
           summary: "The disk of node {{ $labels.node }} has little space left"
           action: "zankv_disk_free_bytes shows how fast it goes. Enlarge the disk, add nodes for new namespaces, or let the log keep less: wal_max_disk_bytes, wal_consumer_bytes. disk_reserve_bytes says when to warn."
 
+      - alert: ZanKVDiskReads
+        expr: max by (node) (zankv_health_finding{code="disk-reads"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Reads from the disk limit node {{ $labels.node }}"
+          action: "Give the node more memory, give its disk more IOPS, or add nodes."
+
       - alert: ZanKVClientMemory
         expr: max by (node) (zankv_health_finding{code="client-memory"}) > 0
         for: 1m

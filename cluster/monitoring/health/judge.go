@@ -53,6 +53,7 @@ func conditions(p *Picture) (all []Finding) {
 	all = append(all, retentionCut(p)...)
 	all = append(all, logDamage(p)...)
 	all = append(all, clientMemory(p)...)
+	all = append(all, diskReads(p)...)
 	all = append(all, certificate(p.Certificate, p.Now, p.Node, p.node(p.Node))...)
 	return append(all, p.Etcd.conditions()...)
 }

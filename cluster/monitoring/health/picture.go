@@ -45,6 +45,9 @@ type Picture struct {
 	// LogDamaged names the last file of the log in which damage was found, at LogDamagedAt.
 	LogDamaged   string
 	LogDamagedAt time.Time
+	// ReadsWaiting and ReadLatency are Waiting and Latency of engine.ReadStats.
+	ReadsWaiting float64
+	ReadLatency  time.Duration
 	// ClientsRefused is when a client last lacked memory.
 	ClientsRefused time.Time
 	// Certificate is nil if the node has none.

@@ -16,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
+	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/placement"
 	"github.com/zankv/zankv/cluster/monitoring/health"
@@ -58,6 +59,8 @@ type HealthOptions struct {
 	Scrubs  *admin.Scrubs
 	Clocks  *Clocks
 	Feeds   *feedcache.Cache // may be nil
+
+	EngineReads func() engine.ReadStats
 }
 
 // Health checks the node and judges the result. One goroutine does the checks. Requests read its
@@ -230,6 +233,8 @@ func (m *Health) Look(ctx context.Context) *health.Picture {
 	log := m.o.Log.Stats()
 	p.LogDamaged, p.LogDamagedAt = log.DamagedFile, log.DamagedAt
 	p.ClientsRefused = m.o.Front.LackedMemory()
+	reads := m.o.EngineReads()
+	p.ReadsWaiting, p.ReadLatency = reads.Waiting, reads.Latency
 	p.Opening = m.o.Table.Opening()
 	surveying, cancel := context.WithTimeout(ctx, healthWait/2)
 	defer cancel()

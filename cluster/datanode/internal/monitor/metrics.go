@@ -55,7 +55,6 @@ var (
 	walFrames         = metric.Desc("wal_frames_total", "Frames written, one a round")
 	walBytes          = metric.Desc("wal_written_bytes_total", "Bytes written, padding included")
 	walSyncs          = metric.Desc("wal_sync_seconds", "Syncs of the log")
-	rowCacheBytes     = metric.Desc("row_cache_bytes", "Recently used rows")
 	clients           = metric.Desc("clients", "Client connections")
 	commandsTotal     = metric.Desc("commands_total", "Commands answered", "command")
 	commandLatency    = metric.Desc("command_duration_seconds", "Time from a command's arrival to its reply", "command")
@@ -73,6 +72,7 @@ func (st *Stats) Collect(out metric.Scrape) {
 	out.Gauge(up, time.Since(st.Started).Seconds())
 	st.Health.collectHealth(out)
 	st.collectMemory(out)
+	st.collectReads(out)
 	st.collectLog(out)
 	st.collectFrontEnd(out)
 	st.Latency.EachReadable(func(_ *replicas.Namespace, r *partition.Replica) { collectPartition(r, out) })
@@ -94,7 +94,6 @@ func (st *Stats) collectLog(out metric.Scrape) {
 		buckets[bound.Seconds()] = sum
 	}
 	out <- prometheus.MustNewConstHistogram(walSyncs, s.Syncs, s.SyncTime.Seconds(), buckets)
-	out.Gauge(rowCacheBytes, float64(st.Cache.Stats().Bytes))
 }
 
 func collectPartition(r *partition.Replica, out metric.Scrape) {

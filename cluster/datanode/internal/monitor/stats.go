@@ -10,6 +10,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/datanode/internal/georep"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
+	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
@@ -45,6 +46,7 @@ type Stats struct {
 	Memory       memory.Parts
 	EngineName   string
 	EngineMemory func() memory.Parts
+	EngineReads  func() engine.ReadStats
 }
 
 // Routes adds the routes that report figures.
