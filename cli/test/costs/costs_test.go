@@ -33,13 +33,17 @@ func readTable(t *testing.T, name string) (all []entry) {
 
 var copied = regexp.MustCompile(`~(\w+)`)
 
-// cost returns the rows of one call, on average. next numbers the calls.
-func (d *node) cost(t *testing.T, e entry, next *int) int64 {
-	calls, line := 10, e.line
+// withCopy makes the copy that a line asks for, and returns the line with its name.
+func (d *node) withCopy(t *testing.T, line string) string {
 	if source := copied.FindStringSubmatch(line); source != nil {
 		d.do(t, "COPY "+source[1]+" copy REPLACE", 0)
-		line = copied.ReplaceAllString(line, "copy")
 	}
+	return copied.ReplaceAllString(line, "copy")
+}
+
+// cost returns the rows of one call, on average. next numbers the calls.
+func (d *node) cost(t *testing.T, e entry, next *int) int64 {
+	calls, line := 10, d.withCopy(t, e.line)
 	if e.growth != "flat" || line != e.line {
 		calls = 1
 	}
@@ -154,12 +158,13 @@ func TestManualListsWhatIsCostlier(t *testing.T) {
 	must(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## Costs\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	for _, e := range readTable(t, "commands.txt") {
+	for _, e := range slices.Concat(readTable(t, "commands.txt"), readTable(t, "waits.txt")) {
 		name, _, _ := strings.Cut(e.line, " ")
 		if strings.HasPrefix(name, "JSON.") {
 			name = "JSON.*"
 		}
-		if e.growth == "costlier" && !regexp.MustCompile("`"+regexp.QuoteMeta(name)+"[` ]").MatchString(section) {
+		listed := e.growth == "costlier" || e.growth == "holds"
+		if listed && !regexp.MustCompile("`"+regexp.QuoteMeta(name)+"[` ]").MatchString(section) {
 			t.Errorf("the table of costs in redis.md lacks %s", name)
 		}
 	}

@@ -75,13 +75,16 @@ func startNode(t *testing.T, n int) *node {
 // shares of the size.
 func (d *node) do(t *testing.T, line string, i int) {
 	t.Helper()
-	var args []any
+	if err := d.client.Do(t.Context(), d.args(line, i)...).Err(); err != nil && !errors.Is(err, redis.Nil) {
+		t.Errorf("%.100s: %v", line, err)
+	}
+}
+
+func (d *node) args(line string, i int) (args []any) {
 	for _, word := range commandtest.Words(d.fill(line, i)) {
 		args = append(args, word)
 	}
-	if err := d.client.Do(t.Context(), args...).Err(); err != nil && !errors.Is(err, redis.Nil) {
-		t.Errorf("%.100s: %v", line, err)
-	}
+	return args
 }
 
 func (d *node) fill(line string, i int) string {

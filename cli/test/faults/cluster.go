@@ -20,6 +20,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 	"github.com/zankv/zankv/cluster/datanode"
+	"github.com/zankv/zankv/cluster/engine/mem"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/placedriver"
@@ -39,6 +40,8 @@ type Options struct {
 	Tags []map[string]string
 	// Rocks selects RocksDB in place of the engine in memory.
 	Rocks bool
+	// Misses makes the engine in memory miss at random. It may be nil.
+	Misses *mem.Disk
 	// NoDriver leaves the placement driver stopped.
 	NoDriver bool
 	// Node changes a node's options before each start, Driver the driver's, and Namespace the

@@ -182,7 +182,7 @@ func (m *mount) openEngine(dir string) (engine.Engine, error) {
 		}
 		return rocksEngine{e, m}, nil
 	}
-	e, err := mem.Open(dir, mem.Options{})
+	e, err := mem.Open(dir, mem.Options{Disk: m.disk.node.c.opts.Misses})
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/datanode"
+	"github.com/zankv/zankv/cluster/engine/mem"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
@@ -47,6 +48,7 @@ func TestRandomFaults(t *testing.T) {
 // storm is one seeded run.
 type storm struct {
 	*Cluster
+	seed   uint64
 	random *rand.Rand
 	// kinds is a random part of stormKinds. A run with few kinds repeats each more often, and so
 	// reaches states that an even mix rarely does.
@@ -79,7 +81,7 @@ type stormEnd struct {
 }
 
 func newStorm(seed uint64) *storm {
-	s := &storm{random: rand.New(rand.NewPCG(seed, 0)), busy: map[string]bool{}, wanted: stormWanted{}}
+	s := &storm{seed: seed, random: rand.New(rand.NewPCG(seed, 0)), busy: map[string]bool{}, wanted: stormWanted{}}
 	for _, i := range s.random.Perm(len(stormKinds))[:4+s.random.IntN(len(stormKinds)-3)] {
 		s.kinds = append(s.kinds, stormKinds[i])
 	}
@@ -87,16 +89,24 @@ func newStorm(seed uint64) *storm {
 }
 
 func (s *storm) options() Options {
-	o := Options{Nodes: 4 + s.random.IntN(2), Partitions: 2, Rocks: s.random.IntN(2) == 0}
+	o := Options{Nodes: 4 + s.random.IntN(2), Partitions: 2, Rocks: s.random.IntN(4) > 0}
 	o.Driver = func(o *placedriver.Options) { o.Grace = 15 * time.Second }
 	shortLog := s.random.IntN(2) == 0 // a replica that was away then needs a snapshot
+	misses := s.seed%2 == 0           // so one of any two rounds has them
+	if misses {
+		o.Rocks, o.Misses = false, &mem.Disk{Chance: 0.2, Seed: s.seed}
+	}
 	o.Node = func(_ *Node, o *datanode.Options) {
+		if misses {
+			o.Memory.RowCache = -1
+		}
 		o.Scrub.Period = 30 * time.Second
 		if shortLog {
 			o.Retention = partition.Retention{Age: time.Second, Bytes: 1 << 10}
 		}
 	}
-	s.schedule = append(s.schedule, fmt.Sprintf("%d nodes, RocksDB: %t, short log: %t", o.Nodes, o.Rocks, shortLog))
+	s.schedule = append(s.schedule,
+		fmt.Sprintf("%d nodes, RocksDB: %t, misses: %t, short log: %t", o.Nodes, o.Rocks, misses, shortLog))
 	return o
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/memnet"
+	"github.com/zankv/zankv/cluster/engine/mem"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
@@ -34,6 +35,8 @@ type Cluster struct {
 	Logger       *slog.Logger
 	// Peers are the Sentinel peers of new namespaces. With them, Namespace has a Sentinel port.
 	Peers string
+	// Disk makes the stores miss. With it, the nodes have no cache of rows.
+	Disk *mem.Disk
 
 	store   *memmeta.Store
 	nodes   []*node

@@ -70,14 +70,19 @@ func (n *node) options(t *testing.T, c *Cluster) datanode.Options {
 	if c.Nodes > 1 {
 		tick, electionTicks = 250*time.Millisecond, 5
 	}
+	rowCache := int64(1 << 20)
+	if c.Disk != nil {
+		rowCache = -1
+	}
 	dial := direct.Dial(n.host.Dial)
 	sinks := sink.All(sink.Options{Cluster: c.ID, Nodes: []string{n.grpc}, Dial: []grpc.DialOption{dial.Option()}})
 	return datanode.Options{
 		ClusterID: c.ID, DataDir: n.dir, Advertise: "127.0.0.1", Version: "test", Listeners: ports, Meta: c.store,
-		OpenEngine: func(dir string) (engine.Engine, error) { return mem.Open(dir, mem.Options{}) }, EngineName: "mem",
-		Logger: cmp.Or(c.Logger, slog.New(slog.DiscardHandler)), Dial: dial, Tick: tick, ElectionTicks: electionTicks,
+		OpenEngine: func(dir string) (engine.Engine, error) { return mem.Open(dir, mem.Options{Disk: c.Disk}) },
+		Logger:     cmp.Or(c.Logger, slog.New(slog.DiscardHandler)), Dial: dial, EngineName: "mem",
+		Tick: tick, ElectionTicks: electionTicks,
 		Clock: n.now, ClockOffset: c.Clock,
-		Memory:       memory.Parts{RowCache: 1 << 20, Changefeeds: 8 << 20},
+		Memory:       memory.Parts{RowCache: rowCache, Changefeeds: 8 << 20},
 		LogDiskBytes: 1 << 30, LogSegmentBytes: 1 << 20, DiskSpace: testkit.EmptyDisk, StartClosed: c.StartClosed,
 		Changefeeds: datanode.Changefeeds{
 			Registry: c.store.Changefeeds(),
