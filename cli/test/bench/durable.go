@@ -189,7 +189,9 @@ func (e *entrance) measurement(op operation, pipeline int) Measurement {
 type raftGroup struct {
 	o         *Options
 	nodes     int
-	configure processes.Configure // may be nil
+	configure processes.Configure     // may be nil
+	id        string                  // of the cluster; may be empty
+	wrap      func(node int) []string // as in processes.Options
 	cluster   *processes.Cluster
 }
 
@@ -203,8 +205,9 @@ func (g *raftGroup) Version(ctx context.Context) (string, error) { return versio
 
 func (g *raftGroup) Start(ctx context.Context) error {
 	return within(ctx, startLimit, func(ctx context.Context) (err error) {
-		g.cluster, err = g.o.startCluster(ctx, "group",
-			processes.Options{Nodes: g.nodes, Partitions: 1, Replicas: g.nodes, Configure: g.configure})
+		g.cluster, err = g.o.startCluster(ctx, "group", processes.Options{
+			Nodes: g.nodes, Partitions: 1, Replicas: g.nodes, Configure: g.configure, ClusterID: g.id, Wrap: g.wrap,
+		})
 		return err
 	})
 }

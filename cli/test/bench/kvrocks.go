@@ -15,7 +15,8 @@ import (
 // kvrocksServer is an Apache Kvrocks with its built-in defaults, but for the settings.
 type kvrocksServer struct {
 	o        *Options
-	settings []string // --key value
+	settings []string                // --key value
+	wrap     func(node int) []string // as in processes.Options
 	process  *processes.Process
 	dir      string
 	port     int
@@ -50,6 +51,9 @@ func (k *kvrocksServer) Start(ctx context.Context) (err error) {
 		"--rocksdb.wal_ttl_seconds", "0", "--rocksdb.wal_size_limit_mb", "0",
 	}, k.settings...)
 	k.process = processes.New("kvrocks", filepath.Join(k.dir, "kvrocks.log"), k.o.Kvrocks, args...)
+	if k.wrap != nil {
+		k.process.Wrapper = k.wrap(0)
+	}
 	return within(ctx, startLimit, func(ctx context.Context) error {
 		return k.process.StartUntil(ctx, "Ready to accept connections")
 	})

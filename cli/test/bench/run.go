@@ -74,7 +74,7 @@ func Run(ctx context.Context, o Options) (rep Report, err error) {
 		}
 	}
 	leaveOut("Valkey", o.Valkey == "", durableName, durableTypesName, farLinkName, growthName)
-	leaveOut("Kvrocks", o.Kvrocks == "", largeName, largeMemoryName, sustainedName)
+	leaveOut("Kvrocks", o.Kvrocks == "", largeName, largeMemoryName, sustainedName, coldName)
 	leaveOut("root or /dev/net/tun", processes.CheckLine() != nil,
 		farSwitchName, farRepairName, farLinkName, farWaysName, farToolsName)
 	systems := systemsOf(sections)

@@ -1,6 +1,9 @@
 package bench
 
-import "strconv"
+import (
+	"slices"
+	"strconv"
+)
 
 // The turns of a round before and after those of the loads; see turnOf.
 const (
@@ -124,7 +127,7 @@ func allSections(o *Options) []Section {
 		statsSection(o, one),
 		followerSection(o),
 		securitySection(o),
-	}, append(durableSections(o), largeSections(o)...)...)
+	}, slices.Concat(durableSections(o), largeSections(o), coldSections(o))...)
 }
 
 func diskSection(o *Options) Section {

@@ -1,4 +1,4 @@
-// Package keyload sends GET and SET with values like JSON to a server that speaks the Redis protocol.
+// Package keyload sends commands with values like JSON to a server that speaks the Redis protocol.
 //
 // redis-benchmark sends one value again and again, which a store that compresses reduces to nothing. It
 // also ignores whether a GET finds its key. Here each value differs, and each reply is checked.
@@ -43,10 +43,12 @@ type Result struct {
 	P99 time.Duration
 }
 
+// stride scatters keys. It is a prime, so its multiples reach each one.
+const stride = 2_147_483_647
+
 // Fill writes each key once, in scattered order. It uses MSET, because Kvrocks may sync after each command.
 func (d Data) Fill(ctx context.Context, addr string) error {
 	const clients, commandBytes = 8, 128 << 10
-	const stride = 2_147_483_647 // a prime, so its multiples reach each key
 	keys := max(1, commandBytes/d.ValueBytes)
 	var taken atomic.Int64
 	return connected(ctx, addr, clients, func(_ int, c *client) error {
@@ -59,9 +61,9 @@ func (d Data) Fill(ctx context.Context, addr string) error {
 			c.begin(fmt.Sprintf("*%d\r\n$4\r\nMSET\r\n", 1+2*(end-first)))
 			for i := first; i < end; i++ {
 				c.addKey(i * stride % d.Keys)
-				c.addValue(d.ValueBytes)
+				c.addBulk(value(d.ValueBytes))
 			}
-			if err := c.exchange("+OK\r\n", 0); err != nil {
+			if err := c.expect("+OK\r\n", 0); err != nil {
 				return err
 			}
 		}
@@ -74,17 +76,26 @@ func (l Load) Run(ctx context.Context, addr string) (Result, error) {
 	if !l.Write {
 		command, want, body = "*2\r\n$3\r\nGET\r\n", fmt.Sprintf("$%d\r\n", l.ValueBytes), l.ValueBytes+len("\r\n")
 	}
-	corpus() // not while the clock runs
-	latencies, began := make([][]time.Duration, l.Clients), time.Now()
-	err := connected(ctx, addr, l.Clients, func(i int, c *client) error {
-		for sent := time.Now(); sent.Sub(began) < l.Duration || len(latencies[i]) == 0; sent = time.Now() {
-			for range l.Pipeline {
-				c.begin(command)
-				if c.addKey(rand.IntN(l.Keys)); l.Write {
-					c.addValue(l.ValueBytes)
-				}
+	return repeat(ctx, addr, l.Clients, l.Pipeline, l.Duration, func(c *client) error {
+		for range l.Pipeline {
+			c.begin(command)
+			if c.addKey(rand.IntN(l.Keys)); l.Write {
+				c.addBulk(value(l.ValueBytes))
 			}
-			if err := c.exchange(want, body); err != nil {
+		}
+		return c.expect(want, body)
+	})
+}
+
+// repeat has each client call send, which exchanges one pipeline, again and again.
+func repeat(
+	ctx context.Context, addr string, clients, pipeline int, duration time.Duration, send func(*client) error,
+) (Result, error) {
+	corpus() // not while the clock runs
+	latencies, began := make([][]time.Duration, clients), time.Now()
+	err := connected(ctx, addr, clients, func(i int, c *client) error {
+		for sent := time.Now(); sent.Sub(began) < duration || len(latencies[i]) == 0; sent = time.Now() {
+			if err := send(c); err != nil {
 				return err
 			}
 			latencies[i] = append(latencies[i], time.Since(sent))
@@ -96,7 +107,7 @@ func (l Load) Run(ctx context.Context, addr string) (Result, error) {
 	}
 	took, all := time.Since(began), slices.Concat(latencies...)
 	slices.Sort(all)
-	commands := len(all) * l.Pipeline
+	commands := len(all) * pipeline
 	return Result{Commands: commands, PerSecond: float64(commands) / took.Seconds(), P99: all[len(all)*99/100]}, nil
 }
 
@@ -138,17 +149,23 @@ func (c *client) addKey(key int) {
 	}
 }
 
-func (c *client) addValue(size int) {
-	c.out = strconv.AppendInt(append(c.out, '$'), int64(size), 10)
-	c.out = append(append(append(c.out, "\r\n"...), value(size)...), "\r\n"...)
+func (c *client) addBulk(text []byte) {
+	c.out = strconv.AppendInt(append(c.out, '$'), int64(len(text)), 10)
+	c.out = append(append(append(c.out, "\r\n"...), text...), "\r\n"...)
 }
 
-// exchange sends the pipeline. Each reply must be the line want, followed by so many bytes.
-func (c *client) exchange(want string, body int) error {
-	if _, err := c.conn.Write(c.out); err != nil {
-		return err
+// exchange sends the pipeline, and calls read for each reply.
+func (c *client) exchange(read func() error) error {
+	_, err := c.conn.Write(c.out)
+	for c.out = c.out[:0]; c.commands > 0 && err == nil; c.commands-- {
+		err = read()
 	}
-	for c.out = c.out[:0]; c.commands > 0; c.commands-- {
+	return err
+}
+
+// expect is exchange for replies that must be the line want, followed by so many bytes.
+func (c *client) expect(want string, body int) error {
+	return c.exchange(func() error {
 		line, err := c.replies.ReadSlice('\n')
 		if err != nil {
 			return err
@@ -156,9 +173,7 @@ func (c *client) exchange(want string, body int) error {
 		if string(line) != want {
 			return fmt.Errorf("%s answers %q: want %q", c.conn.RemoteAddr(), line, want)
 		}
-		if _, err := c.replies.Discard(body); err != nil {
-			return err
-		}
-	}
-	return nil
+		_, err = c.replies.Discard(body)
+		return err
+	})
 }

@@ -1,0 +1,116 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/zankv/zankv/cli/test/bench/keyload"
+)
+
+const (
+	coldName = "slow-disk"
+	turnCold = 141
+	// A string is as large as a record of ten fields, which is YCSB's.
+	coldString, coldField = 1000, 100
+
+	getString, setString = "GET s:{k}", "SET s:{k} {v}"
+	getRecord, setField  = "HGETALL u:{k}", "HSET u:{k} f{d} {v}"
+	setRecord            = "HSET u:{k} f0 {v} f1 {v} f2 {v} f3 {v} f4 {v} f5 {v} f6 {v} f7 {v} f8 {v} f9 {v}"
+)
+
+var updateScript = redis.NewScript(
+	`local old = redis.call('HGET', KEYS[1], 'f0'); redis.call('HSET', KEYS[1], 'f9', ARGV[1]); return #old`)
+
+// coldSections measure one partition with twenty times more data than caches, on a disk that takes 1 ms a read.
+func coldSections(o *Options) []Section {
+	return []Section{coldComparison(o), coldNeighbours(o), coldStandbySection(o), coldSizesSection(o)}
+}
+
+func (s *coldStore) fillUsual(ctx context.Context) error {
+	client := redis.NewClient(&redis.Options{Addr: s.serving().addr, Protocol: 2})
+	defer client.Close()
+	return errors.Join(updateScript.Load(ctx, client).Err(),
+		s.fill(ctx, s.o.coldMix(coldField, setRecord), s.o.coldMix(coldString, setString)))
+}
+
+func coldComparison(o *Options) Section {
+	ours, theirs := newColdNode(o, "cold"), newColdKvrocks(o)
+	s := Section{
+		Name: coldName, About: "one node against Kvrocks, caches of a twentieth of the data, 1 ms a read, 50 clients",
+		Systems: []System{ours, theirs},
+		Prepare: func(ctx context.Context) error { return errors.Join(ours.fillUsual(ctx), theirs.fillUsual(ctx)) },
+	}
+	ycsb := func(readsPerUpdate int) keyload.Mix {
+		m := o.coldMix(coldField, append(slices.Repeat([]string{getRecord}, readsPerUpdate), setField)...)
+		m.Zipfian = true
+		return m
+	}
+	for _, l := range []struct {
+		name, what string
+		mix        keyload.Mix
+		aim        float64
+	}{
+		{"get", "GET", o.coldMix(0, getString), 2},
+		{"mget", "MGET of 100, 1 client", by(1, 1, o.coldMix(0, "MGET"+strings.Repeat(" s:{r}", 100))), 8},
+		{"pipeline", "GET, 1 client, pipeline 100", by(1, 100, o.coldMix(0, getString)), 8},
+		{"hgetall", "HGETALL", o.coldMix(0, getRecord), 2},
+		{"set", "SET", o.coldMix(coldString, setString), 0},
+		{"field", "HSET of a field", o.coldMix(coldField, setField), 1},
+		{"record", "HSET of a record", o.coldMix(coldField, setRecord), 1},
+		{"multi", "MULTI with HSET and EXPIRE", o.coldMix(coldField, "MULTI;"+setField+";EXPIRE u:{k} 999999;EXEC"), 5},
+		{"script", "script with HGET and HSET", o.coldMix(coldField, "EVALSHA "+updateScript.Hash()+" 1 u:{k} {v}"), 5},
+		{"ycsb-a", "YCSB A: half reads", ycsb(1), 0},
+		{"ycsb-b", "YCSB B: 95 % reads", ycsb(19), 0},
+	} {
+		of, over := ours.load(l.name, l.mix), theirs.load(l.name, l.mix)
+		s.addOnce(over, of)
+		s.Rows = append(s.Rows,
+			Row{What: l.what + ", /s", Of: of.Name + ".rps", Over: over.Name + ".rps", AtLeast: l.aim},
+			Row{What: "  disk reads for each", Of: of.Name + ".reads", Over: over.Name + ".reads"})
+	}
+	s.Rows = append(s.Rows, Row{What: "SET / our GET", Of: "cold.set.rps", Over: "cold.get.rps", AtLeast: 0.6})
+	return s
+}
+
+// coldSizesSection counts the disk's reads while a partition grows.
+func coldSizesSection(o *Options) Section {
+	store := newColdNode(o, "cold-sizes")
+	s := Section{
+		Name: coldName + "-sizes", About: "disk reads for a GET while one partition grows", Systems: []System{store},
+	}
+	const parts = 10
+	measured, samples := []int{1, 4, parts}, Samples{}
+	// A count hardly varies, and a fill takes minutes. So all rounds report the same one.
+	s.Prepare = func(ctx context.Context) error {
+		set, get := o.coldMix(coldString), o.coldMix(0)
+		set.Keys, get.Keys = o.Keys*16/parts, o.Keys*16/parts
+		for part := 1; part <= parts; part++ {
+			set.Operations = []string{fmt.Sprintf("SET %d:{k} {v}", part)}
+			get.Operations = append(get.Operations, fmt.Sprintf("GET %d:{k}", part))
+			if err := store.fill(ctx, set); err != nil {
+				return err
+			}
+			if slices.Contains(measured, part) {
+				taken, err := store.run(ctx, get)
+				sizes, sized := (&largeStore{server: store}).sizes().Run(ctx)
+				if err := errors.Join(err, sized); err != nil {
+					return err
+				}
+				samples[fmt.Sprint(part, ".reads")], samples[fmt.Sprint(part, ".mib")] = taken["reads"], sizes[".tables"]
+			}
+		}
+		return nil
+	}
+	m := store.measurement("get", func(context.Context) (Samples, error) { return samples, nil })
+	s.addOnce(m)
+	for _, part := range measured {
+		s.Rows = append(s.Rows, Row{What: "table files, MiB", Of: fmt.Sprint(m.Name, ".", part, ".mib")},
+			Row{What: "  disk reads for a GET", Of: fmt.Sprint(m.Name, ".", part, ".reads"), AtMost: 1.2})
+	}
+	return s
+}
