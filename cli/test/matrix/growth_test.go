@@ -22,10 +22,10 @@ func (w *world) grow(ctx context.Context, c *cluster, partitions int) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*testkit.Patience)
 	defer cancel()
 	deadline := time.Now().Add(testkit.Patience)
-	run := func(flags ...string) error {
-		done, err := processes.Run(ctx, w.Driver, append([]string{
+	run := func() error {
+		done, err := processes.Run(ctx, w.Driver,
 			"ctl", "namespace", "grow", namespace, "--nodes", c.grpc, "--partitions", strconv.Itoa(partitions), "--allow-spanning",
-		}, flags...)...)
+		)
 		if err != nil {
 			return err
 		}
@@ -34,12 +34,14 @@ func (w *world) grow(ctx context.Context, c *cluster, partitions int) error {
 		}
 		return nil
 	}
-	for err := run("--dry-run"); err != nil; err = run("--dry-run") {
-		if wait.For(ctx, 500*time.Millisecond) != nil || time.Now().After(deadline) {
+	// A dry run can't wait out the obstacles: the full sync that another cluster's growth causes may begin after it.
+	for {
+		err := run()
+		refused := err != nil && strings.Contains(err.Error(), "can't grow yet")
+		if !refused || wait.For(ctx, 500*time.Millisecond) != nil || time.Now().After(deadline) {
 			return err
 		}
 	}
-	return run()
 }
 
 // topic returns a name in the broker or the bucket that the other story doesn't use.
