@@ -29,19 +29,21 @@ func main() {
 }
 
 func app() *cli.App {
+	zankv := &cli.StringFlag{Name: "zankv", Value: "bin/zankv", Usage: "`PATH` of the zankv binary"}
+	cdc := &cli.StringFlag{Name: "zankv-cdc", Value: "bin/zankv-cdc", Usage: "`PATH` of the zankv-cdc binary"}
+	dir := &cli.StringFlag{Name: "dir", Value: ".",
+		Usage: "`DIRECTORY` for data during the run, on the disk to measure"}
 	return program.Frame(&cli.App{
 		Name:  "zankv-bench",
 		Usage: "benchmark ZanKV against redis-server, Valkey, Kvrocks and etcd on this machine",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "zankv", Value: "bin/zankv", Usage: "`PATH` of the zankv binary"},
-			&cli.StringFlag{Name: "zankv-cdc", Value: "bin/zankv-cdc", Usage: "`PATH` of the zankv-cdc binary"},
+			zankv, cdc,
 			&cli.StringFlag{Name: "redis-server", Value: "redis-server", Usage: "`PATH` of the redis-server binary"},
 			&cli.StringFlag{Name: "redis-benchmark", Value: "redis-benchmark", Usage: "`PATH` of the redis-benchmark binary"},
 			&cli.StringFlag{Name: "valkey",
 				Usage: "`DIRECTORY` with valkey-server and valkey-benchmark, version 9 or later"},
 			&cli.StringFlag{Name: "kvrocks", Usage: "`PATH` of the kvrocks binary"},
-			&cli.StringFlag{Name: "dir", Value: ".",
-				Usage: "`DIRECTORY` for data during the run, on the disk to measure"},
+			dir,
 			&cli.StringFlag{Name: "only",
 				Usage: "`SECTIONS` to run, with those that they depend on, separated by commas: " + strings.Join(bench.Sections(), ", ")},
 			&cli.IntFlag{Name: "rounds", Value: 3, Usage: "`NUMBER` of times to measure everything"},
@@ -56,7 +58,7 @@ func app() *cli.App {
 			{
 				Name:  "soak",
 				Usage: "run a cluster under load, and fail if latency, memory or disk usage keeps growing", Action: soak,
-				Flags: []cli.Flag{&cli.DurationFlag{Name: "lasting", Value: 30 * time.Minute,
+				Flags: []cli.Flag{zankv, cdc, dir, &cli.DurationFlag{Name: "lasting", Value: 30 * time.Minute,
 					Usage: "run for this `TIME`"}},
 			},
 			{Name: bench.EtcdMemberCommand, Hidden: true, Action: etcdMember},

@@ -4,6 +4,8 @@ package bytesize
 import (
 	"fmt"
 	"math"
+	"math/big"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -21,27 +23,32 @@ func Text[T int | int64 | uint64 | float64](n T) string {
 	return strconv.FormatFloat(v, 'f', decimals, 64) + " " + names[0]
 }
 
-// units end with B, because the other names end in it.
-var units = []struct {
-	name  string
-	bytes int64
-}{
-	{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40},
-	{"KB", 1e3}, {"MB", 1e6}, {"GB", 1e9}, {"B", 1},
-}
+// syntax splits a size in upper case into its number, its prefix, and the I of a binary prefix.
+var syntax = regexp.MustCompile(`^\+?(\d+(?:\.\d+)?)\s*(?:([KMGTP])(I?))?B?$`)
 
-// Parse reads a whole number of bytes with an optional unit, such as "4096" or "10MiB".
+// Parse reads a number of bytes with an optional unit in any case, such as "4096", "10M" or "1.5GiB".
+// K and KB are 1000, Ki and KiB are 1024, and so on. It rounds up to whole bytes, because 0 often means
+// no limit.
 func Parse(s string) (int64, error) {
-	unit, number := int64(1), strings.TrimSpace(s)
-	for _, u := range units {
-		if rest, ok := strings.CutSuffix(number, u.name); ok {
-			unit, number = u.bytes, strings.TrimSpace(rest)
-			break
-		}
+	wrong := fmt.Errorf("%q: want a number of bytes, as 500KiB or 10MiB", s)
+	parts := syntax.FindStringSubmatch(strings.ToUpper(strings.TrimSpace(s)))
+	if parts == nil || len(parts[1]) > 40 || parts[2] == "" && strings.Contains(parts[1], ".") {
+		return 0, wrong
 	}
-	n, err := strconv.ParseInt(number, 10, 64)
-	if err != nil || n < 0 || n > math.MaxInt64/unit {
-		return 0, fmt.Errorf("%q: want a number of bytes, as 500KiB or 10MiB", s)
+	size, _ := new(big.Rat).SetString(parts[1]) // the syntax is checked
+	base := big.NewRat(1000, 1)
+	if parts[3] != "" {
+		base.SetInt64(1024)
 	}
-	return n * unit, nil
+	for range strings.Index(" KMGTP", parts[2]) {
+		size.Mul(size, base)
+	}
+	n := new(big.Int).Quo(size.Num(), size.Denom())
+	if !size.IsInt() {
+		n.Add(n, big.NewInt(1))
+	}
+	if !n.IsInt64() {
+		return 0, wrong
+	}
+	return n.Int64(), nil
 }

@@ -1,49 +1,122 @@
 package program
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/duration"
 	"github.com/zankv/zankv/cdc/base/perpartition"
 )
 
+// ErrNoTime means that a text doesn't look like a time. The caller may read it as something else, such as a
+// position. All other errors of Moment and Start are final.
+var ErrNoTime = errors.New(
+	"no time: want 2026-11-22T10:00:00Z, 2026-11-22 10:00, an age as 90m, or seconds since 1970")
+
 // Moment reads a time as people write it: in RFC 3339, as a date with or without a time of day, in
-// seconds since 1970, or as an age before now, such as 90m or -1h. Dates without a zone are in now's.
+// seconds since 1970, or as an age before now, such as 90m, 7d or -1h. Dates without a zone are in now's.
+// It refuses a text that has two likely meanings.
 func Moment(s string, now time.Time) (time.Time, error) {
-	if t, err := time.Parse(time.RFC3339Nano, s); err == nil {
-		return t, nil
+	t, err := parseMoment(strings.TrimSpace(s), now)
+	if err == nil && !time.Unix(0, t.UnixNano()).Equal(t) {
+		err = errors.New("out of range: want a year from 1678 to 2261")
 	}
-	if age, err := time.ParseDuration(s); err == nil {
-		return now.Add(-age.Abs()), nil
+	if err != nil {
+		return time.Time{}, fmt.Errorf("%.80q is %w", s, err)
 	}
-	if seconds, err := strconv.ParseInt(s, 10, 64); err == nil && seconds >= earliestSecond {
-		return time.Unix(seconds, 0).In(now.Location()), nil
-	}
-	for _, layout := range []string{time.DateTime, "2006-01-02 15:04", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
-		if t, err := time.ParseInLocation(layout, s, now.Location()); err == nil {
-			return t, nil
-		}
-	}
-	return time.Time{}, fmt.Errorf("%q is no time: want 2026-11-22T10:00:00Z, 2026-11-22 10:00, an age as 90m, or seconds since 1970", s)
+	return t, nil
 }
 
-// earliestSecond is in 2001. A smaller number is hardly a time.
-const earliestSecond = 1e9
+// clockSkew is how far a time from a node's clock may be ahead of this machine's.
+const clockSkew = 5 * time.Second
 
-// Place turns a time that Moment reads into RFC 3339. It leaves everything else as it is, such as a
-// position. Lists have a place for each partition: "0=2-1041,1=10m".
-func Place(s string, now time.Time) string {
-	if s == "" {
-		return s
+// Start is Moment for the beginning of a range. It refuses the future: a feed would start at once, and a
+// comparison would compare nothing.
+func Start(s string, now time.Time) (time.Time, error) {
+	t, err := Moment(s, now)
+	if err == nil && t.Sub(now) > clockSkew {
+		return time.Time{}, fmt.Errorf("%q is in the future: want a start before %s", s, now.Format(time.RFC3339))
 	}
+	return t, err
+}
+
+func parseMoment(s string, now time.Time) (time.Time, error) {
+	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
+		return unixSeconds(n, now)
+	}
+	if age, err := duration.Parse(s); err == nil {
+		if s[0] == '+' {
+			return time.Time{}, fmt.Errorf("ambiguous: write %s for that long ago, or %s for the future",
+				s[1:], now.Add(age).Format(time.RFC3339))
+		}
+		return now.Add(-age.Abs()), nil
+	}
+	for _, clock := range []string{"T15:04:05", " 15:04:05", "T15:04", " 15:04", ""} {
+		if wall, err := time.Parse(time.DateOnly+clock, s); err == nil {
+			return inZone(wall, now.Location())
+		}
+		zones := []string{" UTC", "Z07:00", " Z07:00", "Z0700", " Z0700"}
+		if clock == "" {
+			zones = zones[:1] // in 2026-11-22-10:00, the end is hardly a zone
+		}
+		for _, zone := range zones {
+			if t, err := time.Parse(time.DateOnly+clock+zone, s); err == nil {
+				return t, nil
+			}
+		}
+	}
+	return time.Time{}, ErrNoTime
+}
+
+// unixSeconds accepts ten digits. Other numbers may be indexes, milliseconds, or dates without punctuation.
+func unixSeconds(n int64, now time.Time) (time.Time, error) {
+	t := time.Unix(n, 0).In(now.Location())
+	date, err := time.Parse("2006010215", strconv.FormatInt(n, 10))
+	if n < 1e9 || n >= 1e10 || err == nil && date.Sub(now).Abs() < t.Sub(now).Abs() && t.After(now.AddDate(1, 0, 0)) {
+		return time.Time{}, errors.New("ambiguous: write a time as 2026-11-22 10:00, an age with its unit as 90m, " +
+			"or the ten digits of seconds since 1970")
+	}
+	return t, nil
+}
+
+// inZone returns the one time at which a zone's clocks show wall, which is given as UTC.
+func inZone(wall time.Time, zone *time.Location) (time.Time, error) {
+	var found []time.Time
+	for _, days := range []int{-1, 1} { // the offsets before and after a change of the clocks
+		_, offset := wall.AddDate(0, 0, days).In(zone).Zone()
+		t := wall.Add(-time.Duration(offset) * time.Second).In(zone)
+		if _, actual := t.Zone(); actual == offset {
+			found = append(found, t)
+		}
+	}
+	switch {
+	case len(found) == 0:
+		return time.Time{}, errors.New("skipped by daylight saving time: add a zone, as in 2026-11-22T10:00:00+01:00")
+	case len(found) == 2 && !found[0].Equal(found[1]):
+		return time.Time{}, fmt.Errorf("ambiguous, because daylight saving time repeats it: write %s or %s",
+			found[0].Format(time.RFC3339Nano), found[1].Format(time.RFC3339Nano))
+	}
+	return found[0], nil
+}
+
+// TimeParser is Moment or Start.
+type TimeParser func(s string, now time.Time) (time.Time, error)
+
+// Place turns a time into RFC 3339, the only form that nodes and stored definitions have. It leaves
+// everything else as it is, such as a position. Lists have a place for each partition: "0=2-1041,1=10m".
+func Place(s string, now time.Time, parse TimeParser) (string, error) {
 	var all []string
 	for _, e := range perpartition.Split(s) {
-		if t, err := Moment(e.Place, now); err == nil {
+		switch t, err := parse(e.Place, now); {
+		case err == nil:
 			e.Place = t.UTC().Format(time.RFC3339Nano)
+		case !errors.Is(err, ErrNoTime):
+			return "", err
 		}
 		all = append(all, e.String())
 	}
-	return strings.Join(all, ",")
+	return strings.Join(all, ","), nil
 }

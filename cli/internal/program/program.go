@@ -1,5 +1,8 @@
 // Package program is the frame of the commands: results on standard output, errors with a stable
 // code and an exit code, options before or after the arguments, help, shell completion and the version.
+//
+// No value of a command line is dropped silently. An option adds up when it is repeated if it is a
+// cli.StringSliceFlag, or if its placeholder shows a list, as NUMBERS or ID[,…]. See repeated.go.
 package program
 
 import (
@@ -64,12 +67,24 @@ func Frame(app *cli.App) *cli.App {
 	return app
 }
 
-// Dispatch runs a command line as it is, or answers a shell's request for completions. Run includes it.
+// Dispatch runs a command line, or answers a shell's request for completions. Run includes it.
 func Dispatch(ctx context.Context, app *cli.App, args []string) error {
 	if last := len(args) - 1; last > 0 && args[last] == completionRequest {
 		return complete(app, args[1:last])
 	}
-	return app.RunContext(ctx, withHelpOption(args))
+	args, warnings, err := normalize(app, withHelpOption(args))
+	if err != nil {
+		return failure.Misuse(err)
+	}
+	for _, warning := range warnings {
+		Warn(app, warning)
+	}
+	return app.RunContext(ctx, args)
+}
+
+// Warn prints a warning on standard error.
+func Warn(app *cli.App, text string) {
+	_, _ = fmt.Fprintf(cmp.Or[io.Writer](app.ErrWriter, os.Stderr), "%s: warning: %s\n", app.Name, text)
 }
 
 // withHelpOption turns the command "help WORDS" into "WORDS --help".
@@ -161,12 +176,8 @@ func optionsFirst(app *cli.App, args []string) []string {
 
 // takesValue reports whether the next argument is the option's value.
 func takesValue(c *cli.Command, name string) bool {
-	for _, option := range c.Flags {
-		if slices.Contains(option.Names(), name) {
-			return option.(cli.DocGenerationFlag).TakesValue()
-		}
-	}
-	return false
+	option, ok := optionOf(c, name).(cli.DocGenerationFlag)
+	return ok && option.TakesValue()
 }
 
 // shared is --help or --version. The library gives all apps the same option and writes to it while

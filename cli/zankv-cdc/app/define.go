@@ -177,8 +177,13 @@ func definition(c *cli.Context) (changefeed.Spec, error) {
 	if c.String("sink-uri") == "" {
 		return changefeed.Spec{}, misused(c, "sink-uri", errors.New("is missing: say where the changes go, as kafka://10.0.0.9:9092/{cluster}.{namespace}"))
 	}
+	from, to, err := bounds(c, "to")
+	if err != nil {
+		return changefeed.Spec{}, err
+	}
 	s := changefeed.Spec{
-		ID: c.String("changefeed-id"), Namespace: c.String("namespace"), SinkURI: c.String("sink-uri"), From: program.Place(c.String("from"), time.Now()), To: program.Place(c.String("to"), time.Now()), Filter: f,
+		ID: c.String("changefeed-id"), Namespace: c.String("namespace"), SinkURI: c.String("sink-uri"),
+		From: from, To: to, Filter: f,
 		Format: changefeed.Format(c.String("format")), Heartbeat: changefeed.Duration(c.Duration("heartbeat")), Digests: keep,
 		Archive: c.String("archive"), BandwidthBytes: bandwidth, Records: changefeed.Records(c.String("records")), Schemas: c.Bool("schemas"),
 		Large: changefeed.Large(c.String("large")), Partitioner: changefeed.Partitioner(c.String("partitioner")), Masks: masks(c),
@@ -332,7 +337,17 @@ func changes(c *cli.Context) (admin.Change, error) {
 		}
 		change.Digests = &keep
 	}
-	change.SinkURI, change.From, change.To, change.Archive = text(c, "sink-uri"), place(c, "from"), place(c, "to"), text(c, "archive")
+	from, to, err := bounds(c, "to")
+	if err != nil {
+		return change, err
+	}
+	if c.IsSet("from") {
+		change.From = &from
+	}
+	if c.IsSet("to") {
+		change.To = &to
+	}
+	change.SinkURI, change.Archive = text(c, "sink-uri"), text(c, "archive")
 	if c.IsSet("all-databases") {
 		change.AllDatabases = new(c.Bool("all-databases"))
 	}
@@ -362,12 +377,4 @@ func text(c *cli.Context, flag string) *string {
 		return nil
 	}
 	return new(c.String(flag))
-}
-
-// place is text for an option that may be a time.
-func place(c *cli.Context, flag string) *string {
-	if !c.IsSet(flag) {
-		return nil
-	}
-	return new(program.Place(c.String(flag), time.Now()))
 }

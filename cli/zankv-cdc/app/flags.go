@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -76,4 +77,21 @@ func filter(c *cli.Context) (changefeed.Filter, error) {
 		}
 	}
 	return f, nil
+}
+
+// placeIn returns the positions or times in an option, with the times in RFC 3339.
+func placeIn(c *cli.Context, flag string, parse program.TimeParser) (string, error) {
+	place, err := program.Place(c.String(flag), time.Now(), parse)
+	if err != nil {
+		return "", misused(c, flag, err)
+	}
+	return place, nil
+}
+
+// bounds returns the places in --from and in the option that ends the range.
+func bounds(c *cli.Context, end string) (from, to string, err error) {
+	if from, err = placeIn(c, "from", program.Start); err == nil {
+		to, err = placeIn(c, end, program.Moment)
+	}
+	return from, to, err
 }

@@ -115,7 +115,7 @@ func historyConfig(c *cli.Context) (cfg history.Config, err error) {
 		return cfg, failure.Misuse(err)
 	}
 	if s := c.String("since"); s != "" && s != "earliest" {
-		if cfg.Since, err = program.Moment(s, time.Now()); err != nil {
+		if cfg.Since, err = program.Start(s, time.Now()); err != nil {
 			return cfg, misused(c, "since", err)
 		}
 	}

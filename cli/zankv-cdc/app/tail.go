@@ -209,11 +209,14 @@ func tailPlaces(c *cli.Context) (p tail.Finder, err error) {
 	if p.Namespace, err = chosenNamespace(c); err != nil {
 		return p, err
 	}
-	now := time.Now()
-	if p.From, err = tail.ParseDatabasePlaces(program.Place(c.String("from"), now), tail.CheckFrom); err != nil {
+	from, until, err := bounds(c, "until")
+	if err != nil {
+		return p, err
+	}
+	if p.From, err = tail.ParseDatabasePlaces(from, tail.CheckFrom); err != nil {
 		return p, misused(c, "from", err)
 	}
-	if p.Until, err = tail.ParseDatabasePlaces(program.Place(c.String("until"), now), tail.CheckUntil); err != nil {
+	if p.Until, err = tail.ParseDatabasePlaces(until, tail.CheckUntil); err != nil {
 		return p, misused(c, "until", err)
 	}
 	numbers := c.String("partition")
