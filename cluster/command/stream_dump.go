@@ -33,8 +33,9 @@ func (c *Context) dumpStream(key []byte) error {
 		c.Reply.Error(errDumpLarge)
 		return nil
 	}
-	if err := out.End(); err != nil {
-		return err
+	if err := out.End(); err != nil { // the store is sound, but the last parts of a RESTORE are missing
+		c.Reply.Error("ERR the stream is incomplete: " + err.Error())
+		return nil
 	}
 	c.Reply.Bulk(w.End())
 	return nil

@@ -98,7 +98,8 @@ func Between(t *testing.T) time.Time {
 	return at
 }
 
-// Content returns each key's value and expiry, except for keys that begin with "load".
+// Content returns each key's value and expiry, except for keys that begin with "load". A half-restored stream has
+// no value.
 func Content(t *testing.T, c *redis.Client) map[string]string {
 	t.Helper()
 	all, ctx := map[string]string{}, t.Context()
@@ -114,11 +115,12 @@ func Content(t *testing.T, c *redis.Client) map[string]string {
 			pipe.Do(ctx, "PEXPIRETIME", key)
 		}
 		answers, err := pipe.Exec(ctx)
-		if err != nil && !errors.Is(err, redis.Nil) {
+		half := func(err error) bool { return redis.HasErrorPrefix(err, "the stream is incomplete") }
+		if err != nil && !errors.Is(err, redis.Nil) && !half(err) {
 			t.Fatal(err)
 		}
 		for i, key := range keys {
-			if !strings.HasPrefix(key, "load") && answers[2*i].Err() == nil {
+			if err := answers[2*i].Err(); !strings.HasPrefix(key, "load") && (err == nil || half(err)) {
 				all[key] = answers[2*i].(*redis.StringCmd).Val() + fmt.Sprint(answers[2*i+1].(*redis.Cmd).Val())
 			}
 		}
