@@ -155,7 +155,7 @@ func (n *Node) openStreams() (err error) {
 		Control: georep.Control{Etcd: o.Etcd, Drivers: o.Drivers},
 		Serve: serve.Options{
 			MemoryBytes: o.replayMemory(), MaxEventBytes: o.Limits.Event, Clock: o.clock(), Logger: o.Logger,
-			OpenDatabase: n.databases.CreateForPeer,
+			OpenDatabase: n.databases.CreateForPeer, Catalog: n.known,
 			Profiles: &georep.Profiles{
 				ClusterID: o.ClusterID, Table: n.table, Meta: n.known, Registry: o.Changefeeds.Registry,
 				Roles: n.roles, Users: n.users, Logger: o.Logger,

@@ -26,6 +26,7 @@ var settings = func() []setting {
 	all := []setting{
 		{deletionSetting, func(n *Namespace) []any { return []any{&n.Deletion} }},
 		{"backups", func(n *Namespace) []any { return []any{&n.Backups} }},
+		{"restores", func(n *Namespace) []any { return []any{&n.Restores} }},
 		{"growing", func(n *Namespace) []any { return []any{&n.Growing} }},
 		{SharedPassword, func(n *Namespace) []any { return []any{&n.Password, &n.Lock} }},
 	}

@@ -167,6 +167,8 @@ type Namespace struct {
 	// Deletion is set while the namespace is deleted and can still be brought back.
 	Deletion Deletion    `json:"Deletion,omitzero"`
 	Backups  BackupWatch `json:"Backups,omitzero"`
+	// Restores is nil in a database. Replace it, and don't change it in place.
+	Restores Restores `json:"Restores,omitempty"`
 	// Growing is the order to multiply the partitions. Growths are those that have made the namespace, oldest first.
 	Growing Growing  `json:"Growing,omitzero"`
 	Growths []Growth `json:"Growths,omitempty"`

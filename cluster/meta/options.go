@@ -208,6 +208,7 @@ func validateFixed(stored, ns Namespace) error {
 	stored.Version, stored.Edits = max(stored.Version, ns.Version), ns.Edits
 	stored.Users, stored.Lock, stored.Stamps, stored.Forgotten = ns.Users, ns.Lock, ns.Stamps, ns.Forgotten
 	stored.LocalStamps, stored.Backups, stored.Growing = ns.LocalStamps, ns.Backups, ns.Growing
+	stored.Restores = ns.Restores
 	for i := range Options {
 		o := &Options[i]
 		if o.field == nil {

@@ -434,6 +434,15 @@ groups:
           summary: "The regular backup of namespace {{ $labels.partition }} hasn't succeeded for too long"
           action: "Read the backup's log, and run it again."
 
+      - alert: ZanKVRestoreUnfinished
+        expr: max by (partition) (zankv_health_finding{code="restore-unfinished"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A restore into namespace {{ $labels.partition }} hasn't finished, so keys may be missing"
+          action: "If restore isn't running, repeat its command. Backups are refused until it ends."
+
       - alert: ZanKVImportStuck
         expr: max by (partition) (zankv_health_finding{code="import-stuck"}) > 0
         for: 1m

@@ -19,7 +19,7 @@ func CreateDatabase(ctx context.Context, s Store, home meta.Namespace, number in
 	ns := home
 	ns.Users, ns.Stamps, ns.Forgotten = nil, nil, 0
 	ns.Name, ns.Database, ns.Tags = database.Name(home.Name, number), number, maps.Clone(home.Tags)
-	ns.Edits, ns.LocalStamps, ns.Backups = nil, nil, meta.BackupWatch{}
+	ns.Edits, ns.LocalStamps, ns.Backups, ns.Restores = nil, nil, meta.BackupWatch{}, nil
 	ns.Growing, ns.Growths = meta.Growing{}, nil
 	_, err := CreateNamespace(ctx, s, CreateOptions{Namespace: ns})
 	// ErrStale: another creation was faster

@@ -29,3 +29,24 @@ func lateBackups(p *Picture) (all []Finding) {
 	}
 	return all
 }
+
+// RestoreUnfinished means that a restore is running or was interrupted, so that a namespace lacks some of its keys.
+const RestoreUnfinished Code = "restore-unfinished"
+
+// Restore is a namespace with unfinished restores. Began is that of the oldest.
+type Restore struct {
+	Namespace string
+	Began     time.Time
+}
+
+func unfinishedRestores(p *Picture) (all []Finding) {
+	for _, r := range p.Restores {
+		all = append(all, Finding{
+			Code: RestoreUnfinished, Severity: Warning, Fails: true, Partition: r.Namespace,
+			Reason: fmt.Sprintf("a restore into namespace %s began at %s and hasn't finished, so keys may be missing",
+				r.Namespace, r.Began.UTC().Format(time.RFC3339)),
+			Action: "if restore isn't running, repeat its command. To accept the keys as they are, add --abandon",
+		})
+	}
+	return all
+}

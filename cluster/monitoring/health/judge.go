@@ -47,6 +47,7 @@ func conditions(p *Picture) (all []Finding) {
 	all = append(all, p.Clock.conditions(p)...)
 	all = append(all, staleMetadata(p)...)
 	all = append(all, lateBackups(p)...)
+	all = append(all, unfinishedRestores(p)...)
 	all = append(all, imports(p)...)
 	all = append(all, p.Disk.conditions(p)...)
 	all = append(all, p.Pace.conditions(p)...)

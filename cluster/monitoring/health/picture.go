@@ -35,6 +35,7 @@ type Picture struct {
 	// StaleNamespaces lists namespaces of which etcd has older metadata than this node.
 	StaleNamespaces []string
 	LateBackups     []LateBackup
+	Restores        []Restore
 	Imports         []Import // of the namespaces whose first partition is led here
 	Disk            Disk
 	Etcd            Etcd

@@ -39,7 +39,9 @@ type Options struct {
 	OpenDatabase func(ctx context.Context, namespace string, number int) error
 	// Profiles serves the service of that name (nil: it is unimplemented).
 	Profiles Profiles
-	// Clock is the wall clock (time.Now). Only statistics use it.
+	// Catalog serves the service Restores (nil: it is unimplemented).
+	Catalog Catalog
+	// Clock is the wall clock (time.Now). Only statistics and the records of restores use it.
 	Clock  func() time.Time
 	Logger *slog.Logger
 }
@@ -82,6 +84,9 @@ func (s *Server) Register(g grpc.ServiceRegistrar) {
 	replaypb.RegisterRestoredServer(g, restoredServer{server: s})
 	replaypb.RegisterProfilesServer(g, profileServer{server: s})
 	replaypb.RegisterImportServer(g, importServer{server: s})
+	if s.opts.Catalog != nil {
+		replaypb.RegisterRestoresServer(g, restoresServer{server: s})
+	}
 }
 
 // Wait waits for the server's goroutines. Call it after the gRPC server has stopped.

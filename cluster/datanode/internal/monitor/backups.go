@@ -48,3 +48,12 @@ func lateBackups(view *meta.View, now time.Time) (all []health.LateBackup) {
 	}
 	return all
 }
+
+func unfinishedRestores(view *meta.View) (all []health.Restore) {
+	for name, ns := range view.Namespaces {
+		if !ns.Deleted() && len(ns.Restores) > 0 {
+			all = append(all, health.Restore{Namespace: name, Began: ns.Restores.Began()})
+		}
+	}
+	return all
+}

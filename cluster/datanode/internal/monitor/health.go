@@ -252,7 +252,7 @@ func (m *Health) Look(ctx context.Context) *health.Picture {
 	}
 	if view := m.o.Meta.View(); !view.Saved { // a saved view doesn't say which nodes are running
 		lookAtCluster(p, view)
-		p.LateBackups = lateBackups(view, p.Now)
+		p.LateBackups, p.Restores = lateBackups(view, p.Now), unfinishedRestores(view)
 		m.lookAtPlacement(p, view)
 	}
 	p.StaleNamespaces = m.o.Meta.StaleMetadata(groups)
