@@ -182,6 +182,9 @@ func run(c *cli.Context) error {
 		f.Message = "the backup is complete, but point-in-time recovery has a gap: " + f.Message
 		return f
 	}
+	if err := checkWhole(c, nodes, top); err != nil {
+		return err
+	}
 	if c.String("table") == "" && len(kinds) == len(backupfmt.Types) {
 		all.endGaps(c.Context, display.Say)
 	}

@@ -28,6 +28,9 @@ type sources []source
 // prepare opens the archives of a namespace's databases, and then asks the leaders how far they
 // are. The caller closes the result, also after an error.
 func prepare(c *cli.Context, nodes []string, top *replaypb.TopologyResponse, say func(string)) (sources, error) {
+	if err := checkDisplaces(c, nodes, top); err != nil {
+		return nil, err
+	}
 	cluster := client.Dial(nodes)
 	defer cluster.Close()
 	var all sources

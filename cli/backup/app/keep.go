@@ -4,16 +4,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/duration"
 	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/program"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
 // listed returns the complete backups in a folder, or the one whose manifest the path names.
@@ -70,7 +71,7 @@ func pruneCommand() *cli.Command {
 		Description: `Point-in-time recovery stays possible for the period in --keep: the last backup before that
 period stays, and so do the archived changes since that backup. Older backups and the older parts of their archives
 are removed. Backups of different namespaces, tables and types are pruned separately. Don't share an archive between
-backups in several directories.`,
+backups in several directories. The backup of an unfinished restore stays, with its archive.`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "keep", Usage: "keep what point-in-time recovery needs for this `PERIOD`: 7d, 36h"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "only print what would be removed"},
@@ -79,27 +80,13 @@ backups in several directories.`,
 	}
 }
 
-// age reads a duration that may be in days: 7d.
-func age(s string) (time.Duration, error) {
-	d, err := time.ParseDuration(s)
-	if days, ok := strings.CutSuffix(s, "d"); ok {
-		var n uint64
-		n, err = strconv.ParseUint(days, 10, 16)
-		d = time.Duration(n) * 24 * time.Hour
-	}
-	if err != nil || d <= 0 {
-		return 0, fmt.Errorf("--keep: want a time as 7d or 36h, not %q", s)
-	}
-	return d, nil
-}
-
 func prune(c *cli.Context) error {
 	if c.NArg() != 1 {
 		return failure.Misuse(errors.New("prune: name one directory"))
 	}
-	keep, err := age(c.String("keep"))
-	if err != nil {
-		return failure.Misuse(err)
+	keep, err := duration.Parse(c.String("keep"))
+	if err != nil || keep <= 0 {
+		return failure.Misuse(fmt.Errorf("--keep: want a time as 7d or 36h, not %q", c.String("keep")))
 	}
 	dir, since, dry := c.Args().First(), time.Now().Add(-keep), c.Bool("dry-run")
 	if isFolder, err := backupdir.IsFolder(dir); err != nil {
@@ -109,6 +96,9 @@ func prune(c *cli.Context) error {
 	}
 	old, err := backupdir.Old(dir, since)
 	if err != nil {
+		return err
+	}
+	if old, since, err = spareHeld(c, dir, old, since); err != nil {
 		return err
 	}
 	if !dry && len(old) > 0 {
@@ -133,6 +123,30 @@ func prune(c *cli.Context) error {
 		}
 	}
 	return trim(c, dir, old, since, did)
+}
+
+// spareHeld takes the backups that unfinished restores need out of old. It moves since back, so that their
+// archives stay too.
+func spareHeld(c *cli.Context, dir string, old []backupdir.Listed, since time.Time,
+) ([]backupdir.Listed, time.Time, error) {
+	all, err := backupdir.List(dir)
+	if err != nil {
+		return nil, since, err
+	}
+	held, err := backupdir.Held(dir, all)
+	for _, l := range all {
+		h, ok := held[l.Name]
+		if !ok {
+			continue
+		}
+		program.Warn(c.App, term.Plain(fmt.Sprintf("%s and its archive stay for an unfinished restore into %s of "+
+			"cluster %s. If that restore won't be resumed, remove %s", l.Name, h.Namespace, h.Cluster, h.Path)))
+		old = slices.DeleteFunc(old, func(o backupdir.Listed) bool { return o.Name == l.Name })
+		if l.Manifest.Finished.Before(since) {
+			since = l.Manifest.Finished
+		}
+	}
+	return old, since, err
 }
 
 // trim removes what archives have from before the remaining backups.

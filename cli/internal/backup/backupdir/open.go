@@ -214,11 +214,16 @@ func openManifest(dir, name string) (*Backup, error) {
 	if err != nil {
 		return nil, err
 	}
+	return Of(dir, m), nil
+}
+
+// Of returns the backup that a manifest in a folder describes.
+func Of(dir string, m *backupfmt.Manifest) *Backup {
 	b := &Backup{Dir: dir, Manifest: m}
 	for i := range m.Files {
 		b.Files = append(b.Files, File{Name: m.Files[i].Name, Entry: &m.Files[i], Facts: m.Files[i].Facts.Name})
 	}
-	return b, nil
+	return b
 }
 
 // openFile opens a single ZANKV file, with its entry if a manifest beside it has one.
