@@ -147,6 +147,8 @@ func TestOnly(t *testing.T) {
 		{"--only users:1", "users:1"},
 		{"--only users:[2-9]?", "users:22"},
 		{"--only users:2* -table old", "old:22"},
+		{"--only users:1 --only :counter", "counter users:1"},
+		{"--only ab,a*", "a*:1 ab:1"},
 		{"--only a*", "a*:1"},
 		{"--only a*:*", "a*:1"},
 		{"--only :count*", "count1 count[1] counter"},
@@ -164,7 +166,7 @@ func TestOnly(t *testing.T) {
 			t.Errorf("%s: exit %d, %q, want %s: %s%s", c.args, code, keys, c.keys, stdout, stderr)
 		}
 	}
-	for only, want := range map[string]int{"": 2, "a": 4, "user*": 4, "users:3*": 4} {
+	for only, want := range map[string]int{"": 2, "a": 4, "users,a": 4, "user*": 4, "users:3*": 4} {
 		if code, stdout, stderr := command(t, "-lookup", s.GRPC, "-data", data, "--only", only); code != want || stdout != "" || !strings.Contains(stderr, "--only ") {
 			t.Errorf("--only %q: exit %d: %s%s", only, code, stdout, stderr)
 		}
@@ -320,20 +322,20 @@ func TestJournalNeedsTheTargetsConsent(t *testing.T) {
 	fill("right")
 	save(t, s, dir, 0, nil)
 	args := []string{"restore", "-lookup", s.GRPC, "-data", dir}
-	for _, want := range []string{"resuming the run", "starting over"} {
+	for _, want := range []string{"resuming the run", "of the earlier run again"} {
 		fill("wrong")
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() {
 			defer cancel()
 			_ = wait.Until(ctx, func(context.Context) error {
-				if there, err := restore.Interrupted(dir); !there {
-					return errors.Join(err, errors.New("no journal"))
+				if !restore.Interrupted(dir) {
+					return errors.New("no journal")
 				}
 				return nil
 			})
 		}()
 		program.Run(ctx, New(strings.NewReader(""), io.Discard, io.Discard), append(args, "-qps", "20"))
-		if cancel(); want == "starting over" {
+		if cancel(); want != "resuming the run" {
 			fill("wrong")
 		}
 		code, stdout, stderr := command(t, args[1:]...)

@@ -14,8 +14,10 @@ import (
 	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
+	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/backup/restore"
 	"github.com/zankv/zankv/cli/internal/backup/settings"
+	"github.com/zankv/zankv/cli/internal/backup/unfinished"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
@@ -27,19 +29,23 @@ type job struct {
 	say      func(string)
 	progress *restore.Progress
 	numbers  []int // of --database; nil means all
+	only     pitr.Only
 
 	// The target:
 	namespace string
 	nodes     []string
 	top       *replaypb.TopologyResponse
+	cluster   *client.Cluster
+	attempt   *attempt
 
-	home      *backupdir.Backup // the backup in --data
-	chosen    string            // its manifest, if --to chose it among those of a folder
-	parts     []*part           // by number
-	temporary []string          // folders
-	tooLarge  int               // keys above a limit of the target
-	lacks     []string          // what the archives couldn't give, or the target can't take
-	settings  *settings.Result  // nil without --settings
+	home       *backupdir.Backup // the backup in --data
+	chosen     string            // its manifest, if it was chosen among those of a folder
+	parts      []*part           // by number
+	temporary  temporaries
+	lastChange time.Time        // that the archives have added
+	tooLarge   int              // keys above a limit of the target
+	lacks      []string         // what the target can't take
+	settings   *settings.Result // nil without --settings
 }
 
 // part is a database to restore.
@@ -49,6 +55,7 @@ type part struct {
 	contents []backupdir.Content
 	options  restore.Options
 	counts   restore.Counts
+	existing restore.Existing // in a dry run
 }
 
 // numbers returns the databases in --database.
@@ -64,19 +71,27 @@ func numbers(c *cli.Context) (all []int, err error) {
 	if c.IsSet("database") && all == nil {
 		return nil, failure.Misuse(errors.New("--database is empty: name databases as 0,2, or leave it out"))
 	}
-	return all, nil
+	slices.Sort(all)
+	return slices.Compact(all), nil
 }
 
 func (j *job) wants(number int) bool { return j.numbers == nil || slices.Contains(j.numbers, number) }
 
-// lookUp finds the target namespace.
-func (j *job) lookUp() (err error) {
-	j.nodes, j.top, err = client.LookupNamespace(j.c.Context, j.c.String("nodes"), j.namespace)
+// lookUp finds the target namespace and its unfinished restores, unless the job has a target.
+func (j *job) lookUp(namespace string) (err error) {
+	if j.namespace != "" {
+		return nil
+	}
+	if j.nodes, j.top, err = client.LookupNamespace(j.c.Context, j.c.String("nodes"), namespace); err != nil {
+		return err
+	}
 	// A restore overwrites keys. A forgotten option must not choose a cluster in production.
-	if err == nil && !j.c.IsSet("nodes") && j.top.Cluster != program.LocalCluster {
+	if !j.c.IsSet("nodes") && j.top.Cluster != program.LocalCluster {
 		return failure.Misuse(fmt.Errorf("--nodes is missing: to restore into cluster %s on this machine, add --nodes %s",
 			j.top.Cluster, program.LocalNode))
 	}
+	j.namespace, j.cluster = namespace, client.Dial(j.nodes)
+	j.attempt, err = openAttempt(j)
 	return err
 }
 
@@ -137,15 +152,19 @@ func (j *job) plan() (err error) {
 			return err
 		}
 	}
-	if j.namespace == "" {
-		if j.several() {
-			j.namespace = j.home.Manifest.Namespace
-		} else if j.namespace, err = restore.Namespace(j.parts[0].contents); err != nil {
+	namespace := j.namespace
+	if namespace == "" && j.several() {
+		namespace = j.home.Manifest.Namespace
+	} else if namespace == "" {
+		if namespace, err = restore.Namespace(j.parts[0].contents); err != nil {
 			return err
 		}
-		if err := j.lookUp(); err != nil {
-			return err
-		}
+	}
+	if err := j.lookUp(namespace); err != nil {
+		return err
+	}
+	if err := j.attempt.identify(j.home); err != nil {
+		return err
 	}
 	credentials, err := direct.CredentialsOf(c.Context)
 	if err != nil {
@@ -185,14 +204,14 @@ func (j *job) target(number int) (string, error) {
 }
 
 // restore writes all databases. One without content isn't created, because it would cost partitions.
-func (j *job) restore() (err error) {
+func (j *job) restore(record *unfinished.Run) (err error) {
 	if j.c.Bool("anew") { // also the databases that this run may not reach
 		if err := j.forget(); err != nil {
 			return err
 		}
 	}
 	for _, p := range j.parts {
-		if !j.has(p.options.Namespace) {
+		if p.options.Record = record; !j.has(p.options.Namespace) {
 			if p.empty() {
 				continue
 			}

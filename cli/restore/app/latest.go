@@ -3,46 +3,72 @@ package app
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/term"
 )
 
-// lastBefore returns the manifest of the last backup before a moment, if the path is a folder with
-// complete backups of one namespace. Otherwise it returns "". After a failover, the backups are of
-// several clusters.
-func lastBefore(path string, to *pitr.Moment, say func(string)) string {
-	all, err := backupdir.List(path)
+// wholeBackups returns the complete backups in a folder, oldest first, if they are of one namespace. After a
+// failover, they are of several clusters.
+func wholeBackups(dir string) []backupdir.Listed {
+	all, _ := backupdir.List(dir) // opening the path reports what is wrong with it
 	all = slices.DeleteFunc(all, func(l backupdir.Listed) bool { return l.Manifest == nil || !l.Manifest.Whole() })
-	if err != nil || len(all) == 0 {
-		return ""
+	if slices.ContainsFunc(all, func(l backupdir.Listed) bool { return l.Manifest.Namespace != all[0].Manifest.Namespace }) {
+		return nil
 	}
 	slices.SortStableFunc(all, func(a, b backupdir.Listed) int { return a.Manifest.Finished.Compare(b.Manifest.Finished) })
-	last, mixed := all[0], false
-	for _, l := range all {
-		m := l.Manifest
-		mixed = mixed || m.Cluster != last.Manifest.Cluster
-		if m.Namespace != last.Manifest.Namespace || mixed && to.Positions != nil {
-			return ""
+	return all
+}
+
+// chooseBackup returns the path of a manifest if there is a choice among the backups of a folder: the one that
+// an interrupted run has chosen, or the last one before the moment. Otherwise it returns "".
+func chooseBackup(j *job, dir string, to *pitr.Moment) (string, error) {
+	all := wholeBackups(dir)
+	if len(all) == 0 || len(all) == 1 && !hasMoment(j.c) {
+		return "", nil
+	}
+	if err := j.lookUp(all[0].Manifest.Namespace); err != nil {
+		return "", err
+	}
+	i := slices.IndexFunc(all, func(l backupdir.Listed) bool {
+		return j.attempt.resumable(backupdir.Of(dir, l.Manifest)) != nil
+	})
+	if i < 0 && hasMoment(j.c) {
+		i = lastBefore(all, to)
+	}
+	if i < 0 {
+		return "", nil
+	}
+	m := all[i].Manifest
+	j.say(fmt.Sprintf("starting from %s, a backup of cluster %s from %s, with %s in database 0",
+		all[i].Name, m.Cluster, m.Started.UTC().Format(time.RFC3339), term.Count(uint64(m.Keys()), "key")))
+	return s3.Join(dir, all[i].Name), nil
+}
+
+// lastBefore returns the index of the last backup before a moment, or else 0. It returns -1 for positions among
+// the backups of several clusters.
+func lastBefore(all []backupdir.Listed, to *pitr.Moment) (last int) {
+	for i, l := range all {
+		if to.Positions != nil && l.Manifest.Cluster != all[0].Manifest.Cluster {
+			return -1
 		}
-		if !slices.ContainsFunc(m.Cuts, func(c backupfmt.Cut) bool { return !to.Follows(&c) }) {
-			last = l
+		if !slices.ContainsFunc(l.Manifest.Cuts, func(c backupfmt.Cut) bool { return !to.Follows(&c) }) {
+			last = i
 		}
 	}
-	if mixed {
-		say(fmt.Sprintf("starting from %s, a backup of cluster %s", last.Name, last.Manifest.Cluster))
-	}
-	return s3.Join(path, last.Name)
+	return last
 }
 
 // inspectLatest returns an error if --to latest has chosen an archive that may lack the latest writes. An
-// operator who names the manifest or the archive has made that choice.
+// operator who names the manifest or the archive has made that choice, and so has an interrupted run.
 func (j *job) inspectLatest(target lineage) error {
 	c, m := j.c, j.home.Manifest
-	if j.chosen == "" || c.String("to") != "latest" || c.IsSet("archive") {
+	if j.chosen == "" || c.String("to") != "latest" || c.IsSet("archive") || j.attempt.resumed != nil {
 		return nil
 	}
 	err := pitr.CheckLatest(c.Context, j.home)

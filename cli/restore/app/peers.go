@@ -40,9 +40,7 @@ func lineageOf(namespace string, places []*replaypb.PlacesResponse, manifests []
 
 // inspectPeers returns an error if the restore would reach a cluster whose data the target has never seen.
 func (j *job) inspectPeers() (lineage, error) {
-	cluster := client.Dial(j.nodes)
-	defer cluster.Close()
-	places, err := cluster.Places(j.c.Context, j.namespace)
+	places, err := j.cluster.Places(j.c.Context, j.namespace)
 	if err != nil {
 		return lineage{}, err
 	}
@@ -67,15 +65,13 @@ func (j *job) mark(l lineage) error {
 	if l.own || l.linked || j.c.Bool("overwrite-peers") {
 		return nil
 	}
-	cluster := client.Dial(j.nodes)
-	defer cluster.Close()
 	for _, p := range j.parts {
 		name := p.options.Namespace
 		if !j.has(name) {
 			if p.empty() {
 				continue
 			}
-			err := cluster.OpenDatabase(j.c.Context, j.namespace, p.Number)
+			err := j.cluster.OpenDatabase(j.c.Context, j.namespace, p.Number)
 			if err != nil && failure.Of(err).Code == failure.NotSupported { // such a release has no marks either
 				continue
 			}
@@ -83,7 +79,7 @@ func (j *job) mark(l lineage) error {
 				return err
 			}
 		}
-		marked, err := cluster.Restored(name).Mark(j.c.Context)
+		marked, err := j.cluster.Restored(name).Mark(j.c.Context)
 		if err != nil {
 			return client.Wrong("marking "+name+" as restored", err)
 		}

@@ -1,11 +1,14 @@
 package app
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/zankv/zankv/cdc/client"
 
 	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cli/internal/backup/restore"
@@ -13,6 +16,43 @@ import (
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/term"
 )
+
+// countExisting asks the target which of the keys it has.
+func countExisting(j *job) (err error) {
+	for _, p := range j.parts {
+		if !j.has(p.options.Namespace) {
+			continue
+		}
+		if p.existing, err = restore.CountExisting(j.c.Context, p.options, j.top, j.progress); err != nil {
+			return p.named(err)
+		}
+	}
+	return nil
+}
+
+// databaseExisting counts the keys that a database of the target has already.
+type databaseExisting struct {
+	Number int `json:"number"`
+	restore.Existing
+}
+
+// describeExisting says what would happen to the existing keys of each database, for programs and for people.
+func describeExisting(j *job) (all []databaseExisting, text string) {
+	fate := "overwritten"
+	if j.c.Bool("if-absent") {
+		fate = "left alone"
+	}
+	for _, p := range j.parts {
+		number := cmp.Or(client.DatabaseOf(j.top, j.namespace).Number, p.Number)
+		all = append(all, databaseExisting{number, p.existing})
+		text += fmt.Sprintf("database %d: %s would be %s", number, term.Count(uint64(p.existing.Keys), "existing key"), fate)
+		if n := p.existing.Unknown; n > 0 {
+			text += fmt.Sprintf("; the cluster refused to answer for %d more", n)
+		}
+		text += "\n"
+	}
+	return all, text
+}
 
 // reportPlan prints what would be restored.
 func (j *job) reportPlan() error {
@@ -33,14 +73,16 @@ func (j *job) reportPlan() error {
 		}
 	}
 	w := j.c.App.Writer
+	databases, existing := describeExisting(j)
 	if j.c.Bool("json") {
-		return feeds.JSONLine(w, map[string]any{"cluster": j.top.Cluster, "namespace": j.namespace, "files": files})
+		return feeds.JSONLine(w,
+			map[string]any{"cluster": j.top.Cluster, "namespace": j.namespace, "files": files, "databases": databases})
 	}
 	if _, err := t.WriteTo(w); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "the files are intact and would be restored into %s of cluster %s\n",
-		j.namespace, j.top.Cluster)
+	_, err := fmt.Fprintf(w, "%sthe files are intact and would be restored into %s of cluster %s\n",
+		existing, j.namespace, j.top.Cluster)
 	return err
 }
 

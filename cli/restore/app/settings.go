@@ -14,7 +14,7 @@ import (
 )
 
 // openSettings checks that --settings can be restored. It returns nil without that option.
-func (j *job) openSettings(cluster *client.Cluster) (*settings.Restorer, error) {
+func (j *job) openSettings() (*settings.Restorer, error) {
 	m := j.home.Manifest
 	switch held := m != nil && m.Settings != nil; {
 	case !j.c.Bool("settings"):
@@ -25,7 +25,7 @@ func (j *job) openSettings(cluster *client.Cluster) (*settings.Restorer, error) 
 	case !held:
 		return nil, failure.Misuse(errors.New("--settings: the backup has none; backup --settings adds them"))
 	}
-	r, err := settings.Open(j.c.Context, m, cluster.Profile(j.namespace))
+	r, err := settings.Open(j.c.Context, m, j.cluster.Profile(j.namespace))
 	return r, client.Wrong("--settings", err)
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cdc/event/library"
 	"github.com/zankv/zankv/cli/internal/backup/restore"
-	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/nodeapi"
@@ -81,9 +80,7 @@ func (j *job) inspectIndexes(p *part) error {
 	}
 	var format libraries.IndexFormat
 	if o.NewDatabase == 0 {
-		cluster := client.Dial(j.nodes)
-		defer cluster.Close()
-		first, err := cluster.FirstLibraries(j.c.Context, o.Namespace, indexesWithin)
+		first, err := j.cluster.FirstLibraries(j.c.Context, o.Namespace, indexesWithin)
 		if err != nil {
 			return failure.New(failure.Unavailable, "check that all partitions have a leader",
 				"it wasn't checked whether %s takes indexes: %w", o.Namespace, err)
@@ -104,9 +101,7 @@ func (j *job) deleted(p *part) error {
 	if p.empty() {
 		return nil
 	}
-	cluster := client.Dial(j.nodes)
-	defer cluster.Close()
-	_, err := cluster.Topology(j.c.Context, p.options.Namespace) // only its text tells deleted from unknown
+	_, err := j.cluster.Topology(j.c.Context, p.options.Namespace) // only its text tells deleted from unknown
 	if err == nil || !strings.Contains(err.Error(), " was deleted.") {
 		return nil
 	}
@@ -131,9 +126,7 @@ const rolesWithin = 15 * time.Second
 func (j *job) open(namespace string) error {
 	ctx, cancel := context.WithTimeout(j.c.Context, rolesWithin)
 	defer cancel()
-	cluster := client.Dial(j.nodes)
-	defer cluster.Close()
-	roles, err := cluster.Roles(ctx, namespace)
+	roles, err := j.cluster.Roles(ctx, namespace)
 	switch {
 	case j.c.Context.Err() != nil:
 		return j.c.Context.Err()
@@ -154,7 +147,7 @@ func (j *job) open(namespace string) error {
 
 // incomplete returns the error for the end of a run that lacks something, or nil.
 func (j *job) incomplete() error {
-	lacks := j.lacks
+	lacks := slices.Concat(j.attempt.plan.Lacks, j.lacks)
 	if j.tooLarge > 0 {
 		lacks = append(lacks, fmt.Sprintf("the restore lacks %s above the limits of cluster %s",
 			term.Count(j.tooLarge, "key"), j.top.Cluster))

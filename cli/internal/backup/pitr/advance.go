@@ -45,6 +45,12 @@ type Result struct {
 	Changes  int64 // mutations since the base
 	// Last is the time of the last event.
 	Last time.Time
+	// Flushed is when the last FLUSHDB or deletion by prefix among the changes began; zero if there is none.
+	Flushed time.Time
+	// Reached gives the same backup again, however far the archive has grown.
+	Reached Moment
+	// Selected has the entries of Only that have matched a key.
+	Selected map[Selector]bool
 	// Streams is the number of streams at that moment, if the base was made without streams.
 	Streams int
 	// LibrariesUnknown says why changes of libraries of functions may be missing, or is "".
@@ -68,6 +74,7 @@ type run struct {
 	keys    []int64 // by partition
 	touched touched
 	spill   spill
+	flushes flushes
 }
 
 // Make makes the backup.
@@ -90,11 +97,12 @@ func Make(ctx context.Context, o Options) (Result, error) {
 	next := *eras[len(eras)-1].Manifest
 	r := &run{
 		Options: &o, eras: eras, cut: partitioning(&next), types: m.Types, cuts: slices.Clone(next.Cuts),
-		tables: map[string]bool{},
+		tables: map[string]bool{}, flushes: flushes{},
+		result: Result{Selected: map[Selector]bool{}},
 	}
 	next.Cuts, next.Databases = r.cuts, nil
 	next.Clusters = slices.Clone(m.Clusters)
-	if o.Only.some {
+	if o.Only.some() {
 		next.Libraries, next.Indexes = nil, nil
 	}
 	if err := r.libraries(ctx, &next); err != nil {
@@ -107,7 +115,9 @@ func Make(ctx context.Context, o Options) (Result, error) {
 	if err = errors.Join(err, r.spill.lines.Remove()); err != nil {
 		return Result{}, errors.Join(err, r.maker.Abandon())
 	}
+	r.result.Flushed, r.result.Reached.Positions = r.flushes.last(), map[uint32]event.Position{}
 	for i := range r.cuts {
+		r.result.Reached.Positions[r.cuts[i].Partition] = r.cuts[i].Position
 		r.cuts[i].Keys = r.keys[r.cuts[i].Partition]
 	}
 	r.result.Manifest, err = r.maker.Finish()
@@ -170,7 +180,7 @@ func (r *run) events(ctx context.Context, e era, c *backupfmt.Cut, to *Moment) e
 		return err
 	}
 	defer stream.Close()
-	for {
+	for !to.isAt(c) {
 		item, err := stream.Next(ctx)
 		if errors.Is(err, io.EOF) {
 			if to == &r.To && to.Latest() && in.Damage() != nil { // Reaches has found other moments before the damage
@@ -188,6 +198,9 @@ func (r *run) events(ctx context.Context, e era, c *backupfmt.Cut, to *Moment) e
 			continue
 		}
 		for i := range item.Event.Mutations {
+			if item.Event.Mutations[i].Op == event.OpRange {
+				r.flushes[c.Partition] = item.Event.Time
+			}
 			if err := r.change(heirs, &item.Event.Mutations[i], item.Names); err != nil {
 				return err
 			}
@@ -200,6 +213,7 @@ func (r *run) events(ctx context.Context, e era, c *backupfmt.Cut, to *Moment) e
 			r.result.Last = c.Time
 		}
 	}
+	return nil
 }
 
 // change puts a mutation into its bucket. A range belongs to all. heirs are the partitions of the

@@ -1,6 +1,7 @@
 package pitr
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -90,6 +91,11 @@ func positions(b *backupdir.Backup) map[uint32]event.Position {
 	return all
 }
 
+// alone is the record of a restore that replaces keys, and that nobody takes over.
+type alone struct{ restore.Record }
+
+func (alone) Confirm(context.Context) error { return nil }
+
 // bring empties a cluster and restores a backup into it.
 func bring(t *testing.T, s *pairtest.Side, b *backupdir.Backup) {
 	t.Helper()
@@ -103,7 +109,9 @@ func bring(t *testing.T, s *pairtest.Side, b *backupdir.Backup) {
 	var progress restore.Progress
 	contents, err := restore.Check(t.Context(), b, func(string) {}, &progress)
 	if err == nil {
-		_, err = restore.Run(t.Context(), restore.Options{Backup: b, Namespace: local.Namespace, Now: time.Now, Say: func(line string) { t.Log(line) }}, contents, top, &progress)
+		o := restore.Options{Backup: b, Namespace: local.Namespace, Now: time.Now, Record: alone{}}
+		o.Say = func(line string) { t.Log(line) }
+		_, err = restore.Run(t.Context(), o, contents, top, &progress)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -217,7 +225,7 @@ func TestRandomMoments(t *testing.T) {
 		t.Errorf("the strings have the facts %v, want %v", got, want)
 	}
 
-	o.Only, o.Dir = ParseOnly("a"), filepath.Join(t.TempDir(), "only")
+	o.Only, o.Dir = Only{"a"}, filepath.Join(t.TempDir(), "only")
 	result, err := Make(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)

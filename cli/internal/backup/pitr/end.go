@@ -42,6 +42,9 @@ func (m *Moment) Reaches(base *backupfmt.Manifest, archive *backupfmt.Archive) e
 	latest := m.Time
 	var damage error
 	for _, c := range last.Cuts {
+		if m.isAt(&c) {
+			continue
+		}
 		r, err := last.read(archive, c.Partition)
 		if err != nil {
 			return err

@@ -81,8 +81,9 @@ func (r *run) file(ctx context.Context, f *backupdir.File) error {
 // copy begins a key that didn't change.
 func (r *run) copy(h *backupfmt.Header, key []byte, rec *backupfmt.Record) error {
 	r.keys[r.cut.PartitionOf(key)]++
+	r.Only.note(key, r.result.Selected)
 	table, rest := h.Table, rec.Key
-	if r.Only.some {
+	if r.Only.some() {
 		table, rest = split(key) // the base may have it in the file for keys without a table
 	}
 	return r.maker.Key(table, h.Type, rest, &rec.Facts)
@@ -143,7 +144,7 @@ func (r *run) emit(number uint32, fold *event.Fold, names event.Names) error {
 			continue
 		}
 		table, rest := split(key)
-		if table != "" && !r.Only.some && !r.own(table) {
+		if table != "" && !r.Only.some() && !r.own(table) {
 			table, rest = "", key
 		}
 		facts := backupfmt.Facts{ExpireAt: meta.ExpireAt, Bitmap: meta.Type == event.TypeBitmap, JSON: meta.Type == event.TypeJSON}
@@ -151,6 +152,7 @@ func (r *run) emit(number uint32, fold *event.Fold, names event.Names) error {
 			facts.Version, facts.Cluster = meta.Version.Time, r.cluster(names.ID(meta.Version.Cluster))
 		}
 		r.keys[number]++
+		r.Only.note(key, r.result.Selected)
 		if err := r.maker.Key(table, kind, rest, &facts); err != nil {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 // libraries gives the new manifest the libraries of functions and the indexes of the moment. A backup
 // of some tables, types or keys has none.
 func (r *run) libraries(ctx context.Context, next *backupfmt.Manifest) error {
-	if r.Archive == nil || r.Only.some || !HasLibraries(next) {
+	if r.Archive == nil || r.Only.some() || !HasLibraries(next) {
 		return nil
 	}
 	for _, c := range r.Base.Manifest.Cuts {

@@ -1,6 +1,7 @@
 package pitr
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -9,22 +10,26 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/program"
 )
 
 // Moment is a time on the partitions' hybrid clocks, or a position in each partition's log. The zero
 // Moment is the end of the archive.
 type Moment struct {
-	Time      time.Time
-	Positions map[uint32]event.Position // by partition
+	Time      time.Time                 `json:"time,omitzero"`
+	Positions map[uint32]event.Position `json:"positions,omitempty"` // by partition
+	// Libraries is the time for function libraries and indexes, in ns, if Positions shouldn't decide. Their changes
+	// have no positions of their own.
+	Libraries int64 `json:"libraries,omitempty,string"`
 }
 
 // ParseMoment reads "latest", a time, or a list of positions such as "0=2-1041,1=2-99".
-func ParseMoment(s string) (m Moment, err error) {
+func ParseMoment(s string, now time.Time) (m Moment, err error) {
 	if s == "latest" {
 		return m, nil
 	}
-	if m.Time, err = time.Parse(time.RFC3339Nano, s); err == nil {
-		return m, nil
+	if m.Time, err = program.Moment(s, now); !errors.Is(err, program.ErrNoTime) {
+		return m, err
 	}
 	wrong := fmt.Errorf("want a time as 2026-12-18T10:00:00Z, a position for each partition as 0=2-1041,1=2-99, or latest, not %.80q", s)
 	m = Moment{Positions: map[uint32]event.Position{}}
@@ -70,6 +75,12 @@ func (m *Moment) check(base *backupfmt.Manifest) error {
 		}
 	}
 	return nil
+}
+
+// isAt reports whether the moment is a cut's position, so that it needs no further event.
+func (m *Moment) isAt(c *backupfmt.Cut) bool {
+	to, ok := m.Positions[c.Partition]
+	return ok && to == c.Position
 }
 
 // before reports whether the moment is before an item of a partition's archive.

@@ -1,29 +1,19 @@
 package pitr
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/event/glob"
 )
 
-// Only chooses the keys of one table, or keys without a table. The zero Only chooses all keys.
-type Only struct {
-	some    bool
-	table   string // "" stands for keys without a table
-	pattern []byte // for the rest of the key; nil if all keys of the table are meant
-}
+// Only chooses the keys that any of its selectors matches. Without selectors it chooses all keys.
+type Only []Selector
 
-// ParseOnly reads TABLE, TABLE:PATTERN, or :PATTERN for keys without a table. Patterns have the
-// syntax of KEYS. A table's name is never a pattern, so names with a * or [ need no care.
-func ParseOnly(text string) Only {
-	table, pattern, ok := strings.Cut(text, ":")
-	o := Only{some: text != "", table: table}
-	if ok {
-		o.pattern = []byte(pattern)
-	}
-	return o
-}
+// Selector is TABLE, TABLE:PATTERN, or :PATTERN for keys without a table. Patterns have the syntax of KEYS.
+// A table's name is never a pattern, so names with a * or [ need no care.
+type Selector string
 
 // split returns a key's table and the rest of the key. A key without a table has the table "".
 func split(key []byte) (table string, rest []byte) {
@@ -33,10 +23,21 @@ func split(key []byte) (table string, rest []byte) {
 	return "", key
 }
 
-func (o *Only) has(key []byte) bool {
-	if !o.some {
-		return true
-	}
+func (s Selector) matches(key []byte) bool {
+	wanted, pattern, hasPattern := strings.Cut(string(s), ":")
 	table, rest := split(key)
-	return table == o.table && (o.pattern == nil || glob.Selects(o.pattern, rest))
+	return table == wanted && (!hasPattern || glob.Selects([]byte(pattern), rest))
+}
+
+func (o Only) some() bool { return len(o) > 0 }
+
+func (o Only) has(key []byte) bool {
+	return !o.some() || slices.ContainsFunc(o, func(s Selector) bool { return s.matches(key) })
+}
+
+// note adds the selectors that match a key to a set.
+func (o Only) note(key []byte, selected map[Selector]bool) {
+	for _, s := range o {
+		selected[s] = selected[s] || s.matches(key)
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/test/pairtest"
 )
@@ -167,16 +168,46 @@ func TestEmptiedMeanwhile(t *testing.T) {
 	}
 }
 
-// Keys that have expired since the break say nothing about the target.
-func TestWitnessesExpire(t *testing.T) {
-	var all witnesses
-	all.add(&witness{key: []byte("lasting"), expiry: never})
-	for i := range int64(2 * maxWitnesses) {
-		all.add(&witness{key: fmt.Append(nil, i), expiry: i})
+// The journal of release 1.2.0 names the collection that it has left half written.
+func TestClaimInAReleasedJournal(t *testing.T) {
+	s := pairtest.NewSide(t, "dc-a", 1)
+	path := write(t, t.TempDir(), backupfmt.Header{Namespace: "default", Table: "l", Type: backupfmt.List}, true,
+		key{name: "1", parts: [][]string{numbered("x", 70)}})
+	s.Client.RPush(t.Context(), "l:1", numbered("x", 64))
+	_, err := bring(t.Context(), t, s, path, func(o *Options) {
+		o.IfAbsent = true
+		journal, _ := journalPath(o, s.ID)
+		content := `{"file":0,"offset":0,"facts_offset":0,"counts":{},"claimed":"bDox","witnesses":["eA=="],"sums":[1]}`
+		if err := os.WriteFile(journal, durable.Seal([]byte(content)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	})
+	if n := s.Client.LLen(t.Context(), "l:1").Val(); err != nil || n != 70 {
+		t.Errorf("%d items, %v", n, err)
 	}
-	all.dropExpired(2*maxWitnesses - 2)
-	if got := fmt.Sprintf("%s", all.Keys); got != "[lasting 15]" {
-		t.Errorf("got %s", got)
+}
+
+// Changed keys are found in each batch of a survey, and a key that is too large to compare is written again.
+func TestRecheckOfManyKeys(t *testing.T) {
+	s := pairtest.NewSide(t, "dc-a", 2)
+	keys := []key{{name: "large", parts: [][]string{numbered("x", comparedBytes/4096)}}}
+	for i := range 2*surveyKeys + 5 {
+		keys = append(keys, key{name: fmt.Sprint(i + 1), parts: [][]string{{"m"}}})
+	}
+	path := write(t, t.TempDir(), backupfmt.Header{Namespace: "default", Table: "l", Type: backupfmt.List}, true, keys...)
+	said := ""
+	for range 2 {
+		for _, i := range []int{surveyKeys - 1, surveyKeys, len(keys) - 1} {
+			s.Client.Del(t.Context(), fmt.Sprint("l:", i))
+		}
+		if _, err := bring(t.Context(), t, s, path, func(o *Options) {
+			o.Keep, o.Say = true, func(line string) { said += line }
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if n := s.Client.DBSize(t.Context()).Val(); n != int64(len(keys)) || !strings.Contains(said, "restored 4 keys") {
+		t.Errorf("%d of %d keys: %s", n, len(keys), said)
 	}
 }
 

@@ -6,9 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"io"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -34,8 +33,7 @@ func (p *passing) Unwrap() error { return p.err }
 
 // op is a command that was sent.
 type op struct {
-	sum      *uint32 // if not nil, it gets the checksum of the answer
-	from, to int     // its key in the batch
+	from, to int // its key in the batch
 	// counts is set if the command completes a key.
 	counts bool
 	// unless is set if the command leaves an existing key alone.
@@ -46,6 +44,8 @@ type op struct {
 	answer *string
 	// texts gets the strings of an answer that is an array, if it isn't nil.
 	texts *[]string
+	// read takes any answer but a passing error, given its first line, if it isn't nil.
+	read func(in *bufio.Reader, first []byte) error
 }
 
 type batch struct {
@@ -224,8 +224,11 @@ func (c *conn) answers(in *bufio.Reader, b *batch) error {
 			return &passing{fmt.Errorf("%s: %w", c.net.RemoteAddr(), err)}
 		}
 		o, line := &b.ops[i], bytes.TrimRight(line, "\r\n")
-		if o.sum != nil {
-			*o.sum, err = readSum(in, line)
+		if o.read != nil && !passes(line) {
+			c.net.SetReadDeadline(time.Now().Add(replyWithin)) // a batch of questions may have long answers
+			if err := o.read(in, line); err != nil {
+				return &passing{err}
+			}
 		} else if err = judge(line, o, &counts); err == nil && o.texts != nil {
 			*o.texts, err = readTexts(in, line)
 		}
@@ -240,19 +243,6 @@ func (c *conn) answers(in *bufio.Reader, b *batch) error {
 	defer c.mu.Unlock()
 	c.mu.counts.Add(counts)
 	return nil
-}
-
-// readSum reads a bulk string, given its first line, and returns its checksum. It is 0 for any other answer.
-func readSum(in *bufio.Reader, first []byte) (uint32, error) {
-	n, err := strconv.ParseInt(string(bytes.TrimPrefix(first, []byte("$"))), 10, 64)
-	if err != nil || n < 0 {
-		return 0, nil
-	}
-	sum := crc32.NewIEEE()
-	if _, err := io.CopyN(sum, in, n+2); err != nil {
-		return 0, &passing{err}
-	}
-	return sum.Sum32(), nil
 }
 
 // readTexts reads an array of bulk strings without line feeds, given its first line.
@@ -276,6 +266,12 @@ func readTexts(in *bufio.Reader, first []byte) (all []string, err error) {
 // later are the codes of errors that pass when the cluster works again.
 var later = []string{"ERR_CLUSTER_CHANGED", "CLUSTERDOWN", "UNKNOWN", "LOADING", "TRYAGAIN", "ERR database "}
 
+// passes reports whether an answer is an error with one of those codes.
+func passes(line []byte) bool {
+	text, failed := bytes.CutPrefix(line, []byte("-"))
+	return failed && slices.ContainsFunc(later, func(code string) bool { return bytes.HasPrefix(text, []byte(code)) })
+}
+
 // judge compares an answer with the expected one.
 func judge(line []byte, o *op, counts *Counts) error {
 	if len(line) == 0 {
@@ -287,10 +283,8 @@ func judge(line []byte, o *op, counts *Counts) error {
 	}
 	if line[0] == '-' {
 		text := string(line[1:])
-		for _, code := range later {
-			if strings.HasPrefix(text, code) {
-				return &passing{errors.New(text)}
-			}
+		if passes(line) {
+			return &passing{errors.New(text)}
 		}
 		if strings.HasPrefix(text, "ERR the payload continues") {
 			return &disturbed{errors.New(text + ": somebody else writes to it")}

@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -20,15 +19,9 @@ import (
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
-// place is a place between two keys of a backup. All keys before it are restored.
-type place struct {
-	File        int   `json:"file"` // number of the file in the backup
-	Offset      int64 `json:"offset"`
-	FactsOffset int64 `json:"facts_offset"`
-}
-
 // journal notes how far a restore has come, for a later run. It is a file beside the backup, named
-// after the backup and the target. A run removes it at its end.
+// after the backup and the target. A run removes it at its end. A later run compares all keys before
+// its place with the target, so a journal that is missing or out of date only costs time.
 type journal struct {
 	path  string // "" if the folder can't be written to
 	say   func(string)
@@ -42,20 +35,16 @@ type noted struct {
 	Counts Counts `json:"counts"`
 	// Limits are those by which keys were skipped.
 	Limits Limits `json:"limits,omitzero"`
-	// Claimed is a large collection that --if-absent found missing, and began.
+	// Claimed is a half-written collection. Only earlier releases note it here: see Record.
 	Claimed []byte `json:"claimed,omitzero"`
-	witnesses
 }
 
 const journalStart = ".restore-"
 
 // Interrupted reports whether a run from a folder broke off and can continue.
-func Interrupted(dir string) (bool, error) {
-	entries, err := os.ReadDir(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return strings.HasPrefix(e.Name(), journalStart) }), err
+func Interrupted(dir string) bool {
+	entries, _ := os.ReadDir(dir)
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return strings.HasPrefix(e.Name(), journalStart) })
 }
 
 // journalPath returns the place of the journal for a backup and a target.
@@ -89,7 +78,7 @@ func openJournal(ctx context.Context, r *run, cluster string) (*journal, error) 
 	}
 	j := &journal{say: r.Say, path: path, noted: noted{Limits: r.Limits}}
 	data, err := durable.ReadSealed(j.path)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, durable.ErrDamaged) || r.Anew {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, durable.ErrDamaged) {
 		return j, nil
 	}
 	if err != nil {
@@ -99,60 +88,37 @@ func openJournal(ctx context.Context, r *run, cluster string) (*journal, error) 
 	if err := json.Unmarshal(data, &old); err != nil || old.File > len(r.Backup.Files) {
 		return j, nil
 	}
+	if old.Claimed != nil {
+		if err := r.Record.SetClaimed(ctx, r.Namespace, old.Claimed, true); err != nil {
+			return nil, err
+		}
+	}
+	if r.Anew {
+		return j, nil
+	}
 	if old.Counts.Skipped > 0 && old.Limits != r.Limits {
 		r.Say("an earlier run skipped keys under other limits: starting over")
 		return j, nil
 	}
-	old.dropExpired(r.Now().UnixMilli())
-	there, err := r.agrees(ctx, &old)
-	if err != nil {
-		return nil, err
-	}
-	if !there {
-		r.Say("an earlier run was interrupted, but its keys are gone or have changed: starting over")
+	if r.targetIsEmpty() {
+		r.Say("an earlier run was interrupted, but its keys are gone: starting over")
 		return j, nil
 	}
 	r.Say(fmt.Sprintf("resuming the run that was interrupted after %s; --anew starts over",
 		term.Count(uint64(old.Counts.Restored+old.Counts.Existing+old.Counts.Expired), "key")))
-	j.noted, j.Limits = old, r.Limits
+	j.place, j.Counts = old.place, old.Counts
 	return j, nil
-}
-
-// agrees reports whether the target has the witnesses as they were restored. If existing keys are left alone anyway,
-// one of them is enough. So is the claimed collection, whose first pieces a new run would take for an existing key.
-func (r *run) agrees(ctx context.Context, old *noted) (bool, error) {
-	if err := r.connect(); err != nil {
-		return false, err
-	}
-	present, unchanged, err := old.ask(r.conns[0])
-	if err == nil && !present && old.Claimed != nil {
-		present, err = r.conns[0].exists(old.Claimed)
-	}
-	return present && (r.IfAbsent || unchanged), cmp.Or(err, ctx.Err())
 }
 
 // reach notes that all keys before a place are restored. The file may lag behind for windowTime,
 // because a backup of many tables has many small files. A later run then restores some keys again.
-func (j *journal) reach(at place, counts Counts, witness *witness) error {
-	j.place, j.Claimed = at, nil
+func (j *journal) reach(at place, counts Counts) error {
+	j.place = at
 	j.Counts.Add(counts)
-	if witness.expiry != 0 {
-		j.add(witness)
-	}
 	if time.Since(j.saved) < windowTime {
 		return nil
 	}
 	return j.save()
-}
-
-// claim notes that a collection is this run's own, before its first piece is written.
-func (j *journal) claim(key []byte) error {
-	j.Claimed = append([]byte{}, key...)
-	return j.save()
-}
-
-func (j *journal) claimed(key []byte) bool {
-	return j.Claimed != nil && string(j.Claimed) == string(key)
 }
 
 // leave saves what was reached by a run that breaks off.

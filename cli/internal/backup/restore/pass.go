@@ -4,232 +4,133 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"hash/maphash"
 	"io"
-	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/backup/backupdir"
-	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
 const (
-	connections = 16
 	// A window ends with the key that reaches one of these. Then all answers are waited for.
 	windowBytes = 32 << 20
 	windowTime  = 2 * time.Second
-	// pacesPerSecond is how often a limited speed is checked.
-	pacesPerSecond = 20
 )
 
-// pass restores a file from the journal's place on, until its end or a failure.
+// pass restores a file from the journal's place on, until a place in it, its end or a failure.
 type pass struct {
 	*run
-	header backupfmt.Header // with the table that the keys go to
-	seed   maphash.Seed
-	counts Counts // of the window
+	journal *journal
+	end     place
+	only    map[int64]bool // the offsets of the keys to write; nil means all
 
-	window  int // bytes of records since the last wait
-	waited  time.Time
-	allowed int64 // keys that the pace allows now
-	witness witness
+	header backupfmt.Header // with the table that the keys go to
+	counts Counts           // of the window
+	window int              // bytes of records since the last wait
+	waited time.Time
 
 	// Of the current key:
-	key   []byte
-	skip  bool
-	items int64  // of a list or stream, those that were sent
-	state []byte // of a stream
+	key           []byte
+	skip, claimed bool
+	items         int64  // of a list or stream, those that were sent
+	state         []byte // of a stream
 
 	payload []byte
 	args    [][]byte
 	texts   []byte
 }
 
-func (r *run) pass(ctx context.Context, f *backupdir.File) (err error) {
-	defer func() {
-		if err != nil {
-			r.disconnect()
-		}
-	}()
-	in, err := r.Backup.Open(f)
+func (p *pass) write(ctx context.Context) error {
+	in, err := p.open(p.journal.place)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
-	p := &pass{run: r, header: *in.Header(), seed: maphash.MakeSeed(), waited: time.Now()}
-	p.key = []byte{} // the empty key must not be nil, which means a command without a key
-	if r.Table != "" {
-		p.header.Table = r.Table
-	}
-	if at := r.journal.place; at.Offset > 0 {
-		if err := in.Continue(at.Offset, at.FactsOffset); err != nil {
-			return err
-		}
-	}
-	if err := r.connect(); err != nil {
-		return err
-	}
+	p.header, p.waited, p.key = in.header, time.Now(), []byte{}
 	for {
-		rec, err := in.Next()
-		if errors.Is(err, io.EOF) {
-			return p.settle(place{File: r.journal.File + 1})
+		rec, at, err := in.next()
+		if errors.Is(err, io.EOF) || err == nil && !at.before(p.end) {
+			return p.settle(ctx, at)
 		}
 		if err != nil {
 			return err
 		}
-		if err := p.before(ctx, rec); err != nil {
+		if p.only != nil && !p.only[at.Offset] {
+			continue
+		}
+		if err := p.before(ctx, rec, at); err != nil {
 			return err
+		}
+		if rec.Begins {
+			if err := p.begin(ctx, in.key, rec, at); err != nil {
+				return err
+			}
 		}
 		if err := p.record(rec); err != nil {
 			return err
 		}
-		r.progress.at(r.journal.File, in.Offset())
+		p.progress.at(at.File, in.Offset())
 	}
 }
 
-// connect opens the connections that aren't open yet. They spread over the nodes that answer. The first tries the
-// password alone. The others are opened at the same time, because each takes two round trips.
-func (r *run) connect() error {
-	err := r.connectUpTo(1)
-	if err == nil {
-		err = r.connectUpTo(connections)
+// before does what is due between two records. at is the place before the second one's key.
+func (p *pass) before(ctx context.Context, rec *backupfmt.Record, at place) (err error) {
+	due := p.window >= windowBytes || time.Since(p.waited) >= windowTime
+	switch {
+	case rec.Begins && (due || p.claimed):
+		err = p.settle(ctx, at)
+	case due:
+		err = p.wait()
 	}
-	r.admitted = r.admitted || err == nil
-	return err
-}
-
-// connectUpTo opens connections until there are n.
-func (r *run) connectUpTo(n int) error {
-	conns, errs := make([]*conn, n), make([]error, n)
-	var dialing sync.WaitGroup
-	for i := len(r.conns); i < n; i++ {
-		dialing.Go(func() { conns[i], errs[i] = r.connectOne(i) })
+	if err != nil || !rec.Begins {
+		return cmp.Or(err, ctx.Err())
 	}
-	dialing.Wait()
-	r.conns = append(r.conns, slices.DeleteFunc(conns, func(c *conn) bool { return c == nil })...)
-	return cmp.Or(errs...)
-}
-
-func (r *run) connectOne(i int) (*conn, error) {
-	var failed error
-	refused := 0
-	for j := range r.nodes {
-		c, err := dial(r.nodes[(i+j)%len(r.nodes)], r.Options)
-		if err == nil {
-			return c, nil
-		}
-		if errors.Is(err, errPassword) {
-			refused++
-		} else if _, passes := errors.AsType[*passing](err); !passes {
-			return nil, err
-		}
-		failed = err
-	}
-	if refused == len(r.nodes) && !r.admitted {
-		return nil, wrongPassword(r.Namespace)
-	}
-	return nil, &passing{failed}
-}
-
-func wrongPassword(namespace string) error {
-	return failure.New(failure.Invalid, "give it with --password, or in ZANKV_PASSWORD",
-		"namespace %s wants another password", namespace)
-}
-
-func (r *run) disconnect() {
-	var closing sync.WaitGroup
-	for _, c := range r.conns {
-		closing.Go(c.close)
-	}
-	closing.Wait()
-	r.conns = nil
-}
-
-// before does what is due between two records.
-func (p *pass) before(ctx context.Context, rec *backupfmt.Record) error {
-	if p.window >= windowBytes || time.Since(p.waited) >= windowTime {
-		if rec.Begins {
-			if err := p.settle(place{p.journal.File, rec.Offset, rec.FactsOffset}); err != nil {
-				return err
-			}
-		} else if err := p.wait(); err != nil {
-			return err
-		}
-	}
-	if !rec.Begins || p.KeysPerSecond == 0 {
-		return ctx.Err()
-	}
-	if p.allowed == 0 {
-		for _, c := range p.conns {
-			c.flush()
-		}
-		p.allowed = max(1, p.KeysPerSecond/pacesPerSecond)
-		if err := p.pace.Pay(ctx, p.allowed); err != nil {
-			return err
-		}
-	}
-	p.allowed--
-	return nil
+	return p.pace.pay(ctx, p.conns)
 }
 
 // wait waits until all commands are answered.
 func (p *pass) wait() error {
-	for _, c := range p.conns {
-		c.flush()
-	}
-	var errs []error
-	for _, c := range p.conns {
-		errs = append(errs, c.wait())
-		p.counts.Add(c.take())
-	}
+	counts, err := p.answered()
+	p.counts.Add(counts)
 	p.window, p.waited = 0, time.Now()
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
+	return err
+}
+
+// settle waits, and notes that all keys before a place are restored. No key is half written then, so this is
+// also where a run stops that has lost its record.
+func (p *pass) settle(ctx context.Context, at place) error {
+	if err := p.wait(); err != nil {
+		return err
+	}
+	err := p.journal.reach(at, p.counts)
+	if err == nil && p.claimed {
+		err = p.Record.SetClaimed(ctx, p.Namespace, p.key, false)
+	} else if err == nil {
+		err = p.Record.Confirm(ctx)
+	}
+	p.counts, p.claimed, p.waited = Counts{}, false, time.Now()
+	return err
+}
+
+// begin decides whether a key is written, given its first record.
+func (p *pass) begin(ctx context.Context, key []byte, rec *backupfmt.Record, at place) error {
+	p.key, p.skip, p.items = append(p.key[:0], key...), false, 0
+	switch {
+	case p.skipped[keyAt{at.File, at.Offset}]:
+		p.skip = true
+		p.counts.Skipped++
+	case p.expired(rec):
+		p.skip = true
+		p.counts.Expired++
+	case p.IfAbsent && !rec.Ends:
+		return p.claim(ctx, at)
 	}
 	return nil
 }
 
-// settle waits, and notes that all keys before a place are restored.
-func (p *pass) settle(at place) error {
-	if w := &p.witness; w.small {
-		p.of(w.key).command("DUMP", w.key).sum = &w.sum
-	}
-	if err := p.wait(); err != nil {
-		return err
-	}
-	err := p.journal.reach(at, p.counts, &p.witness)
-	p.counts, p.witness = Counts{}, witness{}
-	return err
-}
-
-// of returns the connection for the current key.
-func (p *pass) of(key []byte) *conn {
-	return p.conns[maphash.Bytes(p.seed, key)%uint64(len(p.conns))]
-}
-
 func (p *pass) record(rec *backupfmt.Record) error {
-	if rec.Begins {
-		p.key, p.skip, p.items = p.header.LogicalKey(p.key[:0], rec.Key), false, 0
-		switch {
-		case p.skipped[keyAt{p.journal.File, rec.Offset}]:
-			p.skip = true
-			p.counts.Skipped++
-		case p.expired(rec):
-			p.skip = true
-			p.counts.Expired++
-		case p.IfAbsent && !rec.Ends:
-			if err := p.claim(rec); err != nil {
-				return err
-			}
-		}
-	}
 	if p.skip {
 		return nil
 	}
@@ -245,9 +146,6 @@ func (p *pass) record(rec *backupfmt.Record) error {
 	default:
 		p.more(c, rec)
 	}
-	if rec.Ends {
-		p.witness.consider(p.key, rec)
-	}
 	p.window += len(c.next.data) - before
 	if len(c.next.data) >= batchBytes {
 		c.flush()
@@ -257,14 +155,14 @@ func (p *pass) record(rec *backupfmt.Record) error {
 }
 
 // claim decides whether a collection of several pieces is restored although existing keys are left
-// alone. The journal notes it first. So after a break, the pieces that are there already don't
+// alone. The record notes it first. So after a break, the pieces that are there already don't
 // count as an existing key.
-func (p *pass) claim(rec *backupfmt.Record) error {
-	if p.journal.claimed(p.key) {
-		return nil
-	}
-	if err := p.settle(place{p.journal.File, rec.Offset, rec.FactsOffset}); err != nil {
+func (p *pass) claim(ctx context.Context, at place) error {
+	if err := p.settle(ctx, at); err != nil {
 		return err
+	}
+	if p.claimed = p.Record.Claimed(p.Namespace, p.key); p.claimed {
+		return nil
 	}
 	exists, err := p.of(p.key).exists(p.key)
 	if err != nil {
@@ -275,7 +173,8 @@ func (p *pass) claim(rec *backupfmt.Record) error {
 		p.counts.Existing++
 		return nil
 	}
-	return p.journal.claim(p.key)
+	p.claimed = true
+	return p.Record.SetClaimed(ctx, p.Namespace, p.key, true)
 }
 
 func (p *pass) set(c *conn, rec *backupfmt.Record) {

@@ -3,6 +3,7 @@ package restore
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/bytesize"
@@ -13,6 +14,8 @@ import (
 // Progress counts what a run has done. Its methods may be called from any goroutine. The zero
 // Progress is ready for use.
 type Progress struct {
+	surveyed atomic.Int64 // keys
+
 	mu    sync.Mutex
 	began time.Time
 	read  int64 // bytes that were checked
@@ -28,27 +31,36 @@ func (p *Progress) checked(bytes int64) {
 	p.read += bytes
 }
 
-func (p *Progress) begin(contents []backupdir.Content, j *journal) {
+// begin starts to count the writes, from a place on. Without contents, it stops that.
+func (p *Progress) begin(contents []backupdir.Content, from place) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.before = nil; contents == nil {
+		return
+	}
 	p.began, p.before = time.Now(), []int64{0}
 	for _, c := range contents {
 		p.before = append(p.before, p.before[len(p.before)-1]+c.Bytes)
 	}
-	p.first = p.before[j.File] + j.Offset
+	p.first = p.before[from.File] + from.Offset
 	p.done = p.first
 }
 
 func (p *Progress) at(file int, offset int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.done = p.before[file] + offset
+	if p.before != nil {
+		p.done = p.before[file] + offset
+	}
 }
 
 // String returns a line for the operator.
 func (p *Progress) String() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if n := p.surveyed.Load(); p.before == nil && n > 0 {
+		return "comparing with the target: " + term.Count(uint64(n), "key")
+	}
 	if p.before == nil {
 		return "checking the backup: " + bytesize.Text(p.read)
 	}

@@ -16,7 +16,8 @@
 // So a key is replaced as a whole, and restoring it again gives the same content. This is what a
 // break relies on, be it a lost connection, a killed node or a killed command: the work continues
 // at a place between two keys up to which everything was answered, and does a part again. The
-// place is kept in memory, and in a file beside the backup (journal).
+// place is kept in memory, and in a file beside the backup (journal). The target may change between two
+// runs, so the later one compares all keys before that place with it (recheck).
 //
 // Files without facts files may continue a collection after other keys. Package convert puts such
 // collections together first.
@@ -40,6 +41,15 @@ import (
 	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
+// Record is what the target knows of a restore. Package unfinished keeps it.
+type Record interface {
+	// Claimed reports whether a key may be half written. SetClaimed changes that durably.
+	Claimed(namespace string, key []byte) bool
+	SetClaimed(ctx context.Context, namespace string, key []byte, claimed bool) error
+	// Confirm returns an error if the run must stop. It is called between two keys.
+	Confirm(ctx context.Context) error
+}
+
 // Options say what to restore, and where.
 type Options struct {
 	Backup *backupdir.Backup
@@ -55,6 +65,8 @@ type Options struct {
 	Dial direct.Dial
 	// IfAbsent leaves existing keys alone. Otherwise they are replaced.
 	IfAbsent bool
+	// Record is required by Run.
+	Record Record
 	// Anew ignores what an interrupted run has done.
 	Anew bool
 	// Keep leaves the journal after a complete run, until Forget. So a command that breaks off in a
@@ -134,8 +146,7 @@ type run struct {
 	nodes    []string // addresses of Redis ports
 	admitted bool     // the password was right
 	conns    []*conn
-	journal  *journal
-	pace     wait.Rate
+	pace     *pace
 	progress *Progress
 }
 
@@ -150,29 +161,34 @@ func Run(ctx context.Context, o Options, contents []backupdir.Content, top *repl
 	}
 	r.progress = progress
 	defer r.disconnect()
-	if r.journal, err = openJournal(ctx, r, top.Cluster); err != nil {
+	j, err := openJournal(ctx, r, top.Cluster)
+	if err != nil {
 		return Counts{}, err
 	}
-	progress.begin(contents, r.journal)
-	for r.journal.File < len(o.Backup.Files) {
-		f := &o.Backup.Files[r.journal.File]
-		if err := r.persist(ctx, func() error { return r.pass(ctx, f) }); err != nil {
-			return r.journal.Counts, errors.Join(err, r.journal.leave())
+	progress.begin(nil, j.place)
+	if err := recheck(ctx, r, j.place); err != nil {
+		return j.Counts, err
+	}
+	progress.begin(contents, j.place)
+	for end := (place{File: len(o.Backup.Files)}); j.before(end); {
+		write := func() error { return (&pass{run: r, journal: j, end: end}).write(ctx) }
+		if err := r.persist(ctx, &j.place, write); err != nil {
+			return j.Counts, errors.Join(err, j.leave())
 		}
 	}
 	for _, step := range []func() error{r.functions, r.indexes} {
 		if err := step(); err != nil {
-			return r.journal.Counts, errors.Join(err, r.journal.leave())
+			return j.Counts, errors.Join(err, j.leave())
 		}
 	}
-	if o.Keep && len(r.journal.witnesses.Keys) > 0 { // without a witness, no later run would trust the journal
-		return r.journal.Counts, r.journal.save()
+	if o.Keep {
+		return j.Counts, j.leave()
 	}
-	return r.journal.Counts, r.journal.remove()
+	return j.Counts, j.remove()
 }
 
 func newRun(o *Options, top *replaypb.TopologyResponse) (*run, error) {
-	r := &run{Options: o, pace: wait.Rate{PerSecond: o.KeysPerSecond}}
+	r := &run{Options: o, pace: newPace(o.KeysPerSecond)}
 	for _, n := range top.Nodes {
 		if n.Alive && n.Redis != "" {
 			r.nodes = append(r.nodes, n.Redis)
@@ -228,20 +244,23 @@ const (
 	disturbances = 4
 )
 
-// persist repeats a step after failures that may pass. A pass continues at the journal's place.
-func (r *run) persist(ctx context.Context, step func() error) error {
+// persist repeats a step after failures that may pass. The step continues at a place, and moves it.
+func (r *run) persist(ctx context.Context, at *place, step func() error) error {
 	since, attempt := time.Now(), 0
 	for {
-		before, began := r.journal.place, time.Now()
+		before, began := *at, time.Now()
 		err := step()
 		if err == nil {
 			return nil
 		}
-		if ctx.Err() != nil {
+		if r.disconnect(); ctx.Err() != nil {
 			return ctx.Err()
 		}
+		if _, final := errors.AsType[*failure.Failure](err); final { // a step within the step has given up
+			return err
+		}
 		// A large collection has no place in its middle. Time spent on it counts as progress.
-		if r.journal.place != before || time.Since(began) > patience {
+		if *at != before || time.Since(began) > patience {
 			since, attempt = time.Now(), 0
 		}
 		attempt++

@@ -16,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/dump"
+	"github.com/zankv/zankv/cli/internal/backup/unfinished"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cli/test/restoretest"
 	"github.com/zankv/zankv/cluster/local"
@@ -74,6 +75,13 @@ func bring(ctx context.Context, t *testing.T, s *pairtest.Side, path string, cha
 		t.Fatal(err)
 	}
 	o := Options{Backup: b, Namespace: local.Namespace, Now: time.Now, Say: func(line string) { t.Log(line) }}
+	ledger := unfinished.Ledger{Spare: t.TempDir() + "/spare", Cluster: s.Peer.Restores(local.Namespace)}
+	if err = ledger.Read(t.Context()); err == nil {
+		o.Record, err = ledger.Begin(t.Context(), "test", unfinished.Plan{})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	if change != nil {
 		change(&o)
 	}
@@ -153,7 +161,8 @@ func TestKeep(t *testing.T) {
 			o.Keep, o.Say, kept = true, func(text string) { said += text }, o
 		})
 		got := s.Client.Get(t.Context(), "").Val()
-		if err != nil || counts.Restored != 1 || got != "saved" || strings.Contains(said, "resuming") != skips {
+		skipped := strings.Contains(said, "resuming") && !strings.Contains(said, "again")
+		if err != nil || counts.Restored != 1 || got != "saved" || skipped != skips {
 			t.Fatalf("%+v, %v, %q: the key is %q", counts, err, said, got)
 		}
 	}
