@@ -72,7 +72,7 @@ var placeholder = regexp.MustCompile(`\{[^{}]*\}`)
 
 // ParseURI reads file:///folder[/{cluster}/{namespace}/{changefeed}] with the options
 // compression=none|zstd, segment-bytes, segment-age, keep-bytes and keep-age. Sizes are numbers of
-// bytes, or have the suffix KiB, MiB, GiB or TiB. Ages have the syntax of time.ParseDuration.
+// bytes, or have a unit, as in 10M or 1.5GiB. Ages have a unit, as in 90s, 36h or 7d.
 // Unknown options are errors.
 //
 // s3://bucket/prefix has the same placeholders and options, besides upload-every and those of

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/duration"
 	"github.com/zankv/zankv/cdc/event"
 )
 
@@ -168,9 +169,9 @@ type Duration time.Duration
 // MarshalText returns the text of time.Duration.String.
 func (d Duration) MarshalText() ([]byte, error) { return []byte(time.Duration(d).String()), nil }
 
-// UnmarshalText accepts the syntax of time.ParseDuration.
+// UnmarshalText accepts the syntax of duration.Parse.
 func (d *Duration) UnmarshalText(text []byte) error {
-	v, err := time.ParseDuration(string(text))
+	v, err := duration.Parse(string(text))
 	*d = Duration(v)
 	return err
 }

@@ -91,13 +91,13 @@ func (c *Config) take(o *sinkuri.Options) (err error) {
 		}
 	}
 	c.TLS = TLS(o.TLS(o.Bool("tls")))
-	c.SASL = SASL{o.Text("sasl"), o.Text("user"), o.Text("password-file"), o.Text("password-env")}
+	c.SASL = SASL{strings.ToLower(o.Text("sasl")), o.Text("user"), o.Text("password-file"), o.Text("password-env")}
 	c.Create = o.OneOf("create", "true", "false") == "true"
 	c.Replication = int(o.Int("replication", 0, 1, maxReplication))
 	if on := o.Bool("tombstones"); o.Has("tombstones") {
 		c.Tombstones = &on
 	}
-	c.MaxMessageBytes = int(o.Int("max-message-bytes", 0, MinMessageBytes, maxBatchBytes))
+	c.MaxMessageBytes = int(o.Bytes("max-message-bytes", 0, MinMessageBytes, maxBatchBytes))
 	if c.HeartbeatTopic = o.Text("heartbeat-topic"); o.Has("heartbeat-topic") {
 		if err := validateTopic(c.HeartbeatTopic); err != nil {
 			return err

@@ -92,3 +92,10 @@ func TestTopicNames(t *testing.T) {
 		}
 	}
 }
+
+func TestURISpellings(t *testing.T) {
+	c, err := ParseURI("kafka://a:9092?sasl=PLAIN&user=x&password-env=X&max-message-bytes=0.5M")
+	if err != nil || c.SASL.Mechanism != saslPlain || c.MaxMessageBytes != 500_000 {
+		t.Errorf("got %+v and %v", c, err)
+	}
+}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/duration"
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/sink"
 	"github.com/zankv/zankv/cli/internal/program"
@@ -68,7 +69,7 @@ func clockOffset() (time.Duration, error) {
 	if text == "" {
 		return 0, nil
 	}
-	offset, err := time.ParseDuration(text)
+	offset, err := duration.Parse(text)
 	if err != nil {
 		return 0, fmt.Errorf("%s (for tests only): %w", clockEnv, err)
 	}

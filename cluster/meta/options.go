@@ -8,6 +8,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/bytesize"
+	"github.com/zankv/zankv/cdc/base/duration"
 )
 
 // Option is a setting of a namespace, as command lines and the HTTP API name it.
@@ -119,8 +122,8 @@ func (o *Option) Set(ns *Namespace, text string) error {
 		return parse(to, text, "true or false", strconv.ParseBool)
 	case *int:
 		return parse(to, text, "a number", strconv.Atoi)
-	case *int64:
-		return parse(to, text, "a number", func(text string) (int64, error) { return strconv.ParseInt(text, 10, 64) })
+	case *int64: // all of these are sizes
+		return parse(to, text, "a number of bytes, as 4096 or 10GiB", bytesize.Parse)
 	case *seconds:
 		return parse(to, text, "whole seconds, or a duration as in 72h", parseSeconds)
 	case *map[string]string:
@@ -140,14 +143,8 @@ func parse[T any](to *T, text, want string, parse func(string) (T, error)) error
 }
 
 func parseSeconds(text string) (seconds, error) {
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return seconds(n), nil
-	}
-	d, err := time.ParseDuration(text)
-	if err == nil && d%time.Second != 0 {
-		err = strconv.ErrRange
-	}
-	return seconds(d / time.Second), err
+	n, err := duration.Count(text, time.Second)
+	return seconds(n), err
 }
 
 // parseTags parses "ssd,dc_info=dc1": tags that a node must have, some with a value.

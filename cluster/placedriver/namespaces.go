@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/duration"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 )
@@ -70,7 +71,7 @@ func parseGrace(text string) (time.Duration, error) {
 	if seconds, err := strconv.ParseInt(text, 10, 32); err == nil {
 		return time.Duration(seconds) * time.Second, nil
 	}
-	return time.ParseDuration(text)
+	return duration.Parse(text)
 }
 
 // undeleteNamespace answers POST /cluster/namespace/undelete?namespace=NS.

@@ -52,3 +52,12 @@ func Parse(s string) (int64, error) {
 	}
 	return n.Int64(), nil
 }
+
+// KiB reads a setting that is stored in KiB. It takes that number, or a size with a unit, which it rounds up.
+func KiB(s string) (int64, error) {
+	if n, err := strconv.ParseInt(strings.TrimSpace(s), 10, 64); err == nil {
+		return n, nil
+	}
+	n, err := Parse(s)
+	return n/1024 + min(n%1024, 1), err
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"strconv"
 	"time"
 )
 
@@ -39,4 +40,17 @@ func parse(s string) (time.Duration, bool) {
 		return -24*asHours - rest, true
 	}
 	return 24*asHours + rest, true
+}
+
+// Count reads a setting that is stored as a number of units, such as seconds. It takes that number, or a
+// duration of whole units.
+func Count(s string, unit time.Duration) (int64, error) {
+	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
+		return n, nil
+	}
+	d, err := Parse(s)
+	if err == nil && d%unit != 0 {
+		return 0, fmt.Errorf("%.40q: want a multiple of %s", s, unit)
+	}
+	return int64(d / unit), err
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/bytesize"
+	"github.com/zankv/zankv/cdc/base/duration"
 )
 
 // Options are the options of one URI. A sink asks for every option that it knows, and then for Err,
@@ -121,7 +122,7 @@ func (o *Options) Duration(name string, byDefault, least, most time.Duration) ti
 	if !given {
 		return byDefault
 	}
-	d, err := time.ParseDuration(value)
+	d, err := duration.Parse(value)
 	switch {
 	case err == nil && least <= d && d <= most:
 	case most == Forever:

@@ -43,8 +43,10 @@ func ParseURI(uri string) (*Config, error) {
 	c := &Config{
 		Hosts: u.Hosts, Subject: sinkuri.Template(u.Name),
 		Create: o.OneOf("create", "true", "false") == "true", Replicas: int(o.Int("replicas", 1, 1, 5)),
-		MaxAge: o.Duration("max-age", 0, time.Second, 100*365*24*time.Hour), MaxBytes: o.Int("max-bytes", 0, 1<<20, 1<<60),
-		User: o.Text("user"), Password: o.Secret("password"), Token: o.Secret("token"), Credentials: o.Text("creds"), TLS: o.TLS(o.Bool("tls")),
+		MaxAge:   o.Duration("max-age", 0, time.Second, 100*365*24*time.Hour),
+		MaxBytes: o.Bytes("max-bytes", 0, 1<<20, 1<<60),
+		User:     o.Text("user"), Password: o.Secret("password"), Token: o.Secret("token"),
+		Credentials: o.Text("creds"), TLS: o.TLS(o.Bool("tls")),
 		StateBytes: int(o.Bytes("state-bytes", 0, 4<<10, message.MostStateBytes)),
 	}
 	if err := o.Err(); err != nil {

@@ -61,7 +61,7 @@ func ParseURI(uri string) (*Config, error) {
 	return &Config{
 		URL: u, Secret: o.Secret("secret"), Token: o.Secret("token"), Array: o.OneOf("format", "lines", "array") == "array",
 		Timeout:    o.Duration("timeout", 30*time.Second, time.Second, 10*time.Minute),
-		BatchBytes: int(o.Int("batch-bytes", 512<<10, 1<<10, 64<<20)), TLS: o.TLS(u.Scheme == "https"),
+		BatchBytes: int(o.Bytes("batch-bytes", 512<<10, 1<<10, 64<<20)), TLS: o.TLS(u.Scheme == "https"),
 		StateBytes: int(o.Bytes("state-bytes", 0, 4<<10, message.MostStateBytes)),
 	}, o.Err()
 }

@@ -28,7 +28,7 @@ func Decode(b []byte, c any, ignore []string) (ignored []string, err error) {
 		}
 		b = append(lineEnds(b[:bytes.Index(b, inner)]), inner...)
 	}
-	b, ignored = without(b, "", ignore)
+	b, ignored = normalize(b, "", ignore)
 	return ignored, explain(b, decodeStrictly(b, c))
 }
 
@@ -38,10 +38,10 @@ func DecodeValues(values map[string]any, c any, ignore []string) (ignored []stri
 	if err != nil {
 		return nil, err
 	}
-	b, ignored = without(b, "", ignore)
+	b, ignored = normalize(b, "", ignore)
 	err = decodeStrictly(b, c)
 	if u, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return nil, fmt.Errorf("key %s: got a value of type %s, want %s", keyOf(u), u.Value, u.Type)
+		return nil, fmt.Errorf("key %s: got a value of type %s, want %s", keyOf(u), u.Value, wanted(u))
 	}
 	return ignored, explain(b, err)
 }
@@ -55,9 +55,10 @@ func decodeStrictly(b []byte, c any) error {
 	return textfile.CheckJSON(b, c)
 }
 
-// without returns valid JSON without the members in ignore, and their keys. The other members stay
-// on their lines, for the sake of error messages. Any value but an object is returned as it is.
-func without(object []byte, prefix string, ignore []string) (kept []byte, ignored []string) {
+// normalize returns valid JSON without the members in ignore, and their keys. Sizes and durations become
+// numbers. The members stay on their lines, for the sake of error messages. Any value but an object is
+// returned as it is.
+func normalize(object []byte, prefix string, ignore []string) (kept []byte, ignored []string) {
 	d := json.NewDecoder(bytes.NewReader(object))
 	if first, _ := d.Token(); first != json.Delim('{') {
 		return object, nil
@@ -80,10 +81,10 @@ func without(object []byte, prefix string, ignore []string) (kept []byte, ignore
 		kept, empty = append(kept, member[start:len(member)-len(value)]...), false
 		if prefix == "" {
 			var within []string
-			value, within = without(value, key+".", ignore)
+			value, within = normalize(value, key+".", ignore)
 			ignored = append(ignored, within...)
 		}
-		kept = append(kept, value...)
+		kept = append(kept, toNumber(key, value)...)
 	}
 	return append(kept, object[from:]...), ignored
 }
@@ -100,7 +101,7 @@ func explain(b []byte, err error) error {
 		return fmt.Errorf("line %d: %w", line(b, s.Offset), err)
 	}
 	if u, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return fmt.Errorf("line %d: key %s: got a JSON %s, want %s", line(b, u.Offset), keyOf(u), u.Value, u.Type)
+		return fmt.Errorf("line %d: key %s: got a JSON %s, want %s", line(b, u.Offset), keyOf(u), u.Value, wanted(u))
 	}
 	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
 		return fmt.Errorf("unknown key %s: remove it, or see the keys in the manual, under Configuration", name)

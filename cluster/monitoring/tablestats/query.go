@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/duration"
 )
 
 // Cursor is the key at which a page begins: a key without a table, or a table's name with its colon.
@@ -91,7 +93,7 @@ func ParseTimeout(v url.Values) (time.Duration, error) {
 	if text == "" {
 		return DefaultTimeout, nil
 	}
-	d, err := time.ParseDuration(text)
+	d, err := duration.Parse(text)
 	if err != nil || d < 0 || d > maxTimeout {
 		return 0, fmt.Errorf("parameter timeout: got %.40q, want 0s to %.0fs", text, maxTimeout.Seconds())
 	}

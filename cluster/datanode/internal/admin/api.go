@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"strconv"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/datanode/internal/auth"
@@ -96,7 +96,7 @@ func (a *API) Routes(mux *http.ServeMux) {
 func (a *API) snapshotLimit(w http.ResponseWriter, req *http.Request) {
 	if req.Method == http.MethodPost {
 		text := req.URL.Query().Get("limit")
-		v, err := strconv.ParseInt(text, 10, 64)
+		v, err := bytesize.KiB(text)
 		if err != nil {
 			err = fmt.Errorf("limit=%.40q: want a number of KiB per second, or 0 for no limit", text)
 		} else {

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cdc/base/duration"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/meta"
@@ -64,7 +65,7 @@ func (s *Switches) serve(w http.ResponseWriter, req *http.Request) {
 	asks, err := s.parse(w, req)
 	within := roleWait
 	if text := req.URL.Query().Get("within"); text != "" && err == nil {
-		if within, err = time.ParseDuration(text); err != nil || within <= 0 || within > roleWait {
+		if within, err = duration.Parse(text); err != nil || within <= 0 || within > roleWait {
 			err = fmt.Errorf("within=%.40q: want a time of at most %s", text, roleWait)
 		}
 	}

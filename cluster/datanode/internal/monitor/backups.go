@@ -3,10 +3,12 @@ package monitor
 import (
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"strconv"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/duration"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/nodeapi"
@@ -14,9 +16,9 @@ import (
 
 // noteBackup answers POST /cluster/backups/{namespace}?overdue_seconds=N&succeeded=BOOL.
 func (m *Health) noteBackup(w http.ResponseWriter, req *http.Request) {
-	seconds, err := strconv.ParseUint(req.FormValue("overdue_seconds"), 10, 31)
+	seconds, err := duration.Count(req.FormValue("overdue_seconds"), time.Second)
 	succeeded, bad := strconv.ParseBool(req.FormValue("succeeded"))
-	if err != nil || bad != nil {
+	if err != nil || bad != nil || seconds < 0 || seconds > math.MaxInt32 {
 		nodeapi.Refuse(w, http.StatusBadRequest,
 			fmt.Errorf("parameters %.80q: want overdue_seconds=NUMBER and succeeded=true or false", req.URL.RawQuery))
 		return
