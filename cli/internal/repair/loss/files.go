@@ -161,7 +161,7 @@ func (s *fileSet) read(in io.Reader, path string, number int) error {
 	var parser event.Parser
 	var l event.Line
 	for lines, first := bufio.NewReaderSize(in, 64<<10), true; ; first = false {
-		line, err := lines.ReadBytes('\n')
+		line, err := nextLine(lines)
 		if errors.Is(err, io.EOF) && len(line) == 0 {
 			if first {
 				s.empty = append(s.empty, number)

@@ -84,7 +84,7 @@ func (d *Database) Find(ctx context.Context, found func(*Write) error) error {
 	}
 	lines := bufio.NewReaderSize(in, 64<<10)
 	for {
-		line, err := lines.ReadBytes('\n')
+		line, err := nextLine(lines)
 		if errors.Is(err, io.EOF) && len(line) == 0 {
 			return f.flush(ctx)
 		}
@@ -98,6 +98,19 @@ func (d *Database) Find(ctx context.Context, found func(*Write) error) error {
 			if err := f.flush(ctx); err != nil {
 				return err
 			}
+		}
+	}
+}
+
+// nextLine is ReadBytes for the next line that isn't blank. Editors and mail programs add such lines.
+func nextLine(lines *bufio.Reader) ([]byte, error) {
+	for {
+		line, err := lines.ReadBytes('\n')
+		if len(bytes.TrimSpace(line)) > 0 {
+			return line, err
+		}
+		if err != nil {
+			return nil, err
 		}
 	}
 }
