@@ -62,7 +62,7 @@ func normalize(app *cli.App, args []string) (normal, warnings []string, err erro
 	return append(normal, line.arguments...), warnings, nil
 }
 
-// splitCommandLine returns false if the library will answer with help, the version or a syntax error.
+// splitCommandLine returns false if the library will answer with help, or that a value is missing.
 func splitCommandLine(app *cli.App, args []string) (*invocation, bool) {
 	line := &invocation{path: []string{args[0]}, command: &cli.Command{Subcommands: app.Commands, Flags: app.Flags}}
 	for rest := args[1:]; len(rest) > 0; rest = rest[1:] {
@@ -71,15 +71,16 @@ func splitCommandLine(app *cli.App, args []string) (*invocation, bool) {
 			continue
 		}
 		word, isOption := strings.CutPrefix(rest[0], "-")
-		if word = strings.TrimPrefix(word, "-"); !isOption || word == "" {
+		name, value, hasValue := strings.Cut(strings.TrimPrefix(word, "-"), "=")
+		if isOption && slices.Contains(cli.HelpFlag.Names(), name) {
+			return nil, false
+		}
+		option := optionOf(line.command, name)
+		if !isOption || option == nil { // the library reports an unknown option
 			line.arguments = rest
 			break
 		}
-		name, value, hasValue := strings.Cut(word, "=")
-		option := optionOf(line.command, name)
 		switch {
-		case option == nil || option == cli.HelpFlag || option == cli.VersionFlag:
-			return nil, false
 		case hasValue:
 		case !takesValue(line.command, name):
 			value = "true"

@@ -26,6 +26,8 @@ func TestNormalize(t *testing.T) {
 		{"--nodes a:1 -lookup b:1,c:1", "--nodes=b:1,c:1,a:1"},
 		{"--nodes kafka://a/t --nodes kafka://a/u", "", "--nodes" + refused},
 		{"--type kv --type set", "--type=kv,set"},
+		{"--type kv,set --type set", "--type=kv,set"},
+		{"--type kv --type=", "", "--type is given 2 times, and one of its lists is empty"},
 		{"--type all --type set", "--type=all"},
 		{"--from 0=2-1 --from 1=5m", "--from=0=2-1,1=5m"},
 		{"--from 0=2-1 --from 5m", "--from=5m", "--from" + last + ` ("5m")`},

@@ -2,7 +2,6 @@ package program
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -30,22 +29,6 @@ func List(values []string, patterns bool) []string {
 		}
 	}
 	return all
-}
-
-// Tables returns the tables in a cli.StringSliceFlag, each once. Commas separate them, and \, is a comma
-// within a name. It refuses a name with a colon, because a key's table ends at its first colon.
-func Tables(c *cli.Context, flag string) (all []string, err error) {
-	for _, name := range List(c.StringSlice(flag), true) {
-		name = strings.ReplaceAll(name, `\,`, ",")
-		if table, _, found := strings.Cut(name, ":"); found {
-			return nil, failure.Misuse(fmt.Errorf(
-				"--%s %q matches no key: a table is the part of a key before the first colon, as %q", flag, name, table))
-		}
-		if !slices.Contains(all, name) {
-			all = append(all, name)
-		}
-	}
-	return all, nil
 }
 
 // Confirm asks the question on the terminal. It returns nil if the answer is yes, or if

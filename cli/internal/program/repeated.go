@@ -23,7 +23,9 @@ var (
 	pathOrTopic = regexp.MustCompile(`^(kafka|s3|file)://|^[^:]*/|\.(json|db|rdb)$`)
 )
 
-func (o *givenOption) selects() bool { return slices.Contains(selectors, o.Names()[0]) }
+func (o *givenOption) selects() bool {
+	return slices.Contains(selectors, o.Names()[0]) || placeholderOf(o.Flag) == "KEY"
+}
 
 // combine returns the values that the library gets for an option that may be repeated. Lists add up. A
 // selector that takes one value is refused. Of any other option the last value counts, with a warning.
@@ -39,6 +41,8 @@ func (o *givenOption) combine() (values []string, warning string, err error) {
 	switch {
 	case len(values) == 1:
 		return values, "", nil
+	case isList && slices.Contains(values, ""): // it may mean "none", or be a script's unset variable
+		return nil, "", fmt.Errorf("--%s is given %d times, and one of its lists is empty", name, len(o.values))
 	case isList && !slices.ContainsFunc(values, pathOrTopic.MatchString):
 		return []string{joinLists(kind, values)}, "", nil
 	case slices.Contains([]string{"PLACE", "POSITION", "TIME"}, kind) &&
@@ -64,5 +68,11 @@ func joinLists(kind string, lists []string) string {
 	if strings.HasPrefix(kind, "HOST") || strings.HasPrefix(kind, "ADDRESS") {
 		slices.Reverse(lists) // clients begin with the first address, and scripts put their overrides last
 	}
-	return strings.Join(slices.DeleteFunc(lists, func(list string) bool { return list == "" }), ",")
+	var items []string
+	for _, item := range List(lists, false) {
+		if !slices.Contains(items, item) {
+			items = append(items, item)
+		}
+	}
+	return strings.Join(items, ",")
 }

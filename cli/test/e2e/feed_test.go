@@ -128,8 +128,9 @@ func TestTailFromAndCount(t *testing.T) {
 			t.Errorf("%v: exit code %d, want 2 and a reason: %s%s", wrong, code, out, errs)
 		}
 	}
-	for _, wrong := range [][]string{{"--namespace", "nobody"}, {"--partition", "9"}} {
-		if out, errs, code := program(t, built.CDC, tailArgs(c, ns, 0, append(wrong, "--timeout", "5s")...)...); code != 4 || out != "" || !strings.Contains(errs, wrong[1]) {
+	for wrong, args := range map[string][]string{"nobody": tailArgs(c, "nobody", 0), "9": tailArgs(c, ns, 9)} {
+		out, errs, code := program(t, built.CDC, append(args, "--timeout", "5s")...)
+		if code != 4 || out != "" || !strings.Contains(errs, wrong) {
 			t.Errorf("%v: exit code %d, want 4 and a reason that names it: %s%s", wrong, code, out, errs)
 		}
 	}

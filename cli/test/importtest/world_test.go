@@ -153,7 +153,10 @@ func (w *world) address() string { return w.cluster.Nodes[0].Bound("default") }
 func (w *world) nodes() string { return strings.Join(w.cluster.GRPCAddrs(), ",") }
 
 func (w *world) line(flags ...string) []string {
-	return slices.Concat([]string{"import", "--source", w.url, "--nodes", w.nodes(), "--dir", w.dir}, flags)
+	if !slices.Contains(flags, "--source") {
+		flags = append([]string{"--source", w.url}, flags...)
+	}
+	return slices.Concat([]string{"import", "--nodes", w.nodes(), "--dir", w.dir}, flags)
 }
 
 // start starts an importer, and returns when it owns the import. It keeps the flags of its first start.
