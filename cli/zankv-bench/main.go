@@ -67,6 +67,9 @@ func app() *cli.App {
 }
 
 func run(c *cli.Context) error {
+	if err := program.NoArguments(c); err != nil {
+		return err
+	}
 	self, err := os.Executable()
 	if err != nil {
 		return err
@@ -100,6 +103,9 @@ func run(c *cli.Context) error {
 }
 
 func soak(c *cli.Context) error {
+	if err := program.NoArguments(c); err != nil {
+		return err
+	}
 	o := bench.Options{Zankv: c.String("zankv"), ZankvCDC: c.String("zankv-cdc"), Dir: c.String("dir"), Progress: os.Stderr}
 	return bench.Soak(c.Context, o, c.Duration("lasting"))
 }

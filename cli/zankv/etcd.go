@@ -68,6 +68,9 @@ func etcdCommand() *cli.Command {
 			&cli.StringFlag{Name: "trusted-ca-file", Usage: "`FILE` (PEM) with CA certificates; clients need a certificate signed by one of them"},
 		},
 		Action: func(c *cli.Context) error {
+			if err := program.NoArguments(c); err != nil {
+				return err
+			}
 			if c.String("data-dir") == "" {
 				return failure.Misuse(errors.New("--data-dir is missing: name the directory for etcd's data"))
 			}

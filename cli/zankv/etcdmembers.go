@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/datanode/config"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
@@ -57,9 +58,10 @@ func withEtcd(c *cli.Context, f func(context.Context, *etcdmeta.Store) error) er
 
 func membersCommand() *cli.Command {
 	return &cli.Command{
-		Name:  "members",
-		Usage: "list etcd's members; exits with 1 if one is down",
-		Flags: memberFlags(),
+		Name:   "members",
+		Usage:  "list etcd's members; exits with 1 if one is down",
+		Flags:  memberFlags(),
+		Before: program.NoArguments,
 		Action: func(c *cli.Context) error {
 			return withEtcd(c, func(ctx context.Context, store *etcdmeta.Store) error {
 				u, err := store.Usage(ctx)

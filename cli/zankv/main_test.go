@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
 	"testing"
 )
@@ -41,5 +42,16 @@ func TestSecondSignal(t *testing.T) {
 	var exit *exec.ExitError
 	if err := cmd.Wait(); !errors.As(err, &exit) || exit.ExitCode() != 1 {
 		t.Errorf("after the second signal: %v, want exit code 1", err)
+	}
+}
+
+// The library stops at the first argument, so the options after it would be dropped.
+func TestArgumentAmongOptions(t *testing.T) {
+	const options = " stray --cluster-id x"
+	for _, line := range []string{"namespace create --name a --etcd=", "namespace set --name a --etcd=", "etcd"} {
+		_, _, err := printed(t, strings.Fields(line+options)...)
+		if err == nil || !strings.Contains(err.Error(), `unexpected argument "stray"`) {
+			t.Errorf("%s: got %v", line, err)
+		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/program/nsflags"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/meta"
@@ -41,6 +42,7 @@ Example:
 				&cli.DurationFlag{Name: "wait", Value: time.Minute,
 					Usage: "`TIME` to wait for the nodes, and then again for the leaders"},
 			}),
+			Before: program.NoArguments,
 			Action: func(c *cli.Context) error {
 				return withCluster(c, func(_ context.Context, store *etcdmeta.Store) error { return createNamespace(c, store, ns) })
 			},
@@ -52,6 +54,7 @@ Example:
 			Flags: slices.Concat(namespaceFlags(), []cli.Flag{&cli.StringFlag{
 				Name: "namespace", Aliases: []string{"name"}, Required: true, Usage: "`NAME` of the namespace",
 			}}, nsflags.Changes()),
+			Before: program.NoArguments,
 			Action: func(c *cli.Context) error {
 				return withCluster(c, func(_ context.Context, store *etcdmeta.Store) error { return setNamespace(c, store) })
 			},

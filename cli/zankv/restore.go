@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
@@ -40,6 +41,7 @@ Examples:
 			&cli.DurationFlag{Name: "wait", Value: time.Minute,
 				Usage: "total `TIME` to wait for the nodes and the leaders"},
 		),
+		Before: program.NoArguments,
 		Action: func(c *cli.Context) error { return withCluster(c, restorer{c}.run) },
 	}
 }
