@@ -101,7 +101,8 @@ func TestFiltersWithoutDigests(t *testing.T) {
 	t.Setenv("ZANKV_NODES", c.Address)
 	const create = "changefeed create --sink-uri kafka://a:1/x --table nothing"
 	for line, want := range map[string]bool{
-		"tail --key nothing": false, "tail --key nothing --digests": true, "tail --table nothing": true, "tail --table nothing --no-digests": false,
+		"tail -q --key nothing": false, "tail -q --key nothing --digests": true,
+		"tail -q --table nothing": true, "tail -q --table nothing --no-digests": false,
 		create: true, create + " --heartbeat 0": false, create + " --heartbeat 0 --digests": true,
 	} {
 		if out := must(t, line); want != (strings.Contains(out, `"op":"filtered"`) || strings.Contains(out, "leaving digests")) {

@@ -12,6 +12,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
+	"github.com/zankv/zankv/cli/internal/program"
 )
 
 func checkpointCommand() *cli.Command {
@@ -70,7 +71,9 @@ Examples:
       zankv-cdc checkpoint set --nodes 10.0.0.1:12382 -c orders --partition all --position latest`,
 		Flags: []cli.Flag{
 			nodesFlag(), idFlag("`ID` of the changefeed"), &cli.StringFlag{Name: "partition", Usage: "`NUMBERS` of the partitions, separated by commas; or all"},
-			&cli.StringFlag{Name: "position", Usage: "continue from this `PLACE`: after a position (2-1041, or with its history 2-1041@9f2c51d0a7b3e644), earliest, latest, or a time (RFC 3339); for several partitions 0=2-1041,1=2-99"},
+			&cli.StringFlag{Name: "position", Usage: "continue from this `PLACE`: after a position (2-1041, or " +
+				"with its history 2-1041@9f2c51d0a7b3e644), earliest, latest, or a time (as in tail); " +
+				"for several partitions 0=2-1041,1=2-99"},
 			&cli.BoolFlag{Name: "snapshot", Usage: "continue with a snapshot of the state instead of a position"},
 			&cli.BoolFlag{Name: "unchecked", Usage: "don't check that the partition has the position"}, jsonFlag(),
 		},
@@ -102,8 +105,10 @@ func setCheckpoint(c *cli.Context) error {
 
 // checkpoint reads the partitions and their new checkpoint from the options.
 func checkpoint(c *cli.Context) (at admin.Checkpoint, err error) {
-	place := strings.TrimSpace(c.String("position"))
+	place, err := placeIn(c, "position", program.Start)
 	switch {
+	case err != nil:
+		return at, err
 	case place == "" && !c.Bool("snapshot"):
 		return at, misused(c, "position", errors.New("is missing: give the position to continue after, as 2-1041; "+
 			"or --snapshot"))

@@ -83,7 +83,8 @@ func TestChangefeedOfAllDatabases(t *testing.T) {
 		{create + "nats://127.0.0.1:1/orders", `subject "orders": put {namespace}`},
 		{create + hook.URL + " --from 2-5", "valid in one database only"},
 		{create + hook.URL + " --to 0=2-5", "valid in one database only"},
-		{create + hook.URL + " -c " + strings.Repeat("x", 124), "want at most 123 characters"},
+		{strings.Replace(create, "-c all", "-c "+strings.Repeat("x", 124), 1) + hook.URL,
+			"want at most 123 characters"},
 	} {
 		if r := command(t, refused.words); r.code == 0 || !strings.Contains(r.stderr, refused.stderr) {
 			t.Errorf("%s: %+v", refused.words, r)

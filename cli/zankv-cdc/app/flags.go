@@ -21,17 +21,14 @@ func nodesFlag() cli.Flag {
 		Usage: "`HOST:GRPC[,…]` of one or more nodes; the others are discovered"}
 }
 
-func databaseFlag() cli.Flag {
-	return &cli.IntFlag{Name: "database", DefaultText: "all", Usage: "only the database with this `NUMBER`, 0 to 15"}
-}
-
-// chosenNamespace returns the namespace that --namespace and --database name.
-func chosenNamespace(c *cli.Context) (string, error) {
-	number := c.Int("database")
-	if number < 0 || number >= database.Count {
-		return "", misused(c, "database", fmt.Errorf("want a number from 0 to %d", database.Count-1))
+// chosenDatabases reads --namespace and --database. It returns a single database as its namespace, and the
+// numbers only if there are several.
+func chosenDatabases(c *cli.Context) (namespace string, several []int, err error) {
+	numbers, err := program.Databases(c)
+	if len(numbers) == 1 {
+		return database.Name(c.String("namespace"), numbers[0]), nil, nil
 	}
-	return database.Name(c.String("namespace"), number), nil
+	return c.String("namespace"), numbers, err
 }
 
 func jsonFlag() cli.Flag {
@@ -58,7 +55,7 @@ func misused(c *cli.Context, flag string, err error) error {
 
 func filterFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringSliceFlag{Name: "table", Usage: "only keys of these tables: `NAMES`, separated by commas; may be repeated"},
+		program.TablesFlag(),
 		&cli.StringSliceFlag{Name: "key", Usage: "only keys that match one of these `PATTERNS`, in the syntax of KEYS, separated by commas (a comma within one: \\,); may be repeated"},
 		&cli.StringSliceFlag{Name: "op", Usage: "only these `OPS`, separated by commas, or with ! all but these; may be repeated. There are " + strings.Join(event.OpNames(), " ")},
 		&cli.StringSliceFlag{Name: "origin", Usage: "only changes first made in these clusters: `IDS`, separated by commas; !ID excludes a cluster; may be repeated"},
@@ -67,8 +64,12 @@ func filterFlags() []cli.Flag {
 
 // filter reads the filter from the options.
 func filter(c *cli.Context) (changefeed.Filter, error) {
+	tables, err := program.Tables(c, "table")
+	if err != nil {
+		return changefeed.Filter{}, err
+	}
 	f := changefeed.Filter{
-		Tables: program.List(c.StringSlice("table"), false), Keys: program.List(c.StringSlice("key"), true), Ops: program.List(c.StringSlice("op"), false),
+		Tables: tables, Keys: program.List(c.StringSlice("key"), true), Ops: program.List(c.StringSlice("op"), false),
 		Origins: program.List(c.StringSlice("origin"), false),
 	}
 	for flag, values := range map[string][]string{"table": f.Tables, "key": f.Keys, "op": f.Ops, "origin": f.Origins} {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/cdc/history"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
@@ -58,7 +59,7 @@ func historyCommand() *cli.Command {
 		UsageText:   "zankv-cdc history KEY [--nodes HOST:GRPC[,…]] [--since TIME] [--archive URI] [options]",
 		Description: historyDescription,
 		Flags: []cli.Flag{
-			nodesFlag(), namespaceFlag(), databaseFlag(),
+			nodesFlag(), namespaceFlag(), program.DatabasesFlag(),
 			&cli.StringFlag{Name: "since", Aliases: []string{"from"},
 				Usage: "only changes from this `TIME` on: 2026-11-22T10:00:00Z, 2026-11-22 10:00, 10m (ago), or Unix seconds"},
 			&cli.StringFlag{Name: "until", Usage: "only changes before this `TIME`"},
@@ -79,6 +80,11 @@ func runHistory(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	namespace, numbers, err := chosenDatabases(c)
+	if err != nil {
+		return err
+	}
+	cfg.Feed.Namespace = namespace
 	cluster := client.Dial(cfg.Feed.Nodes)
 	defer cluster.Close()
 	if err := locate(c.Context, cluster, &cfg); err != nil {
@@ -88,15 +94,19 @@ func runHistory(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(further) == 0 || c.IsSet("database") {
+	if len(further) > 0 && !c.IsSet("database") {
+		numbers = []int{0}
+		for _, d := range further {
+			numbers = append(numbers, d.Number)
+		}
+	}
+	if numbers == nil {
 		return inOneLine(history.Run(c.Context, c.App.Writer, cfg))
 	}
-	cfg.Database = new(0)
-	err = history.Run(c.Context, c.App.Writer, cfg)
 	var damage error // it doesn't keep the other databases from being printed
-	for i := 0; i < len(further) && (err == nil || errors.Is(err, history.ErrDamaged)); i++ {
+	for i := 0; i < len(numbers) && (err == nil || errors.Is(err, history.ErrDamaged)); i++ {
 		damage = cmp.Or(damage, err)
-		cfg.Feed.Namespace, cfg.Database = further[i].Name, &further[i].Number
+		cfg.Feed.Namespace, cfg.Database = database.Name(namespace, numbers[i]), &numbers[i]
 		if err = locate(c.Context, cluster, &cfg); err == nil {
 			err = history.Run(c.Context, c.App.Writer, cfg)
 		}
@@ -144,8 +154,7 @@ func historyConfig(c *cli.Context) (cfg history.Config, err error) {
 	}
 	cfg.Archive, cfg.Full, cfg.Remarks = c.String("archive"), c.Bool("full"), c.App.ErrWriter
 	cfg.Feed = feed.Config{Nodes: all, GiveUp: 30 * time.Second}
-	cfg.Feed.Namespace, err = chosenNamespace(c)
-	return cfg, err
+	return cfg, nil
 }
 
 // keyArgument reads a key: as it is, or in quotes as the text formats print it.

@@ -62,7 +62,7 @@ func tailCommand() *cli.Command {
 	flags := []cli.Flag{
 		nodesFlag(),
 		namespaceFlag(),
-		databaseFlag(),
+		program.DatabasesFlag(),
 		&cli.StringFlag{Name: "partition", DefaultText: "all, or 0 if --from or --until is a position", Usage: "`NUMBERS` of the partitions, from 0, separated by commas; or all"},
 		&cli.StringFlag{Name: "from", Aliases: []string{"since"}, Value: "earliest",
 			Usage: "`PLACE` to start from: a position (2-1041, or with its history 2-1041@9f2c51d0a7b3e644), " +
@@ -85,7 +85,7 @@ func tailCommand() *cli.Command {
 			Usage: "output `FORMAT`: json, debezium, or readable text"},
 		&cli.BoolFlag{Name: "heartbeats", Usage: "with --follow, print the position of an idle partition, so that verify can prove the end (not in text)"},
 		&cli.DurationFlag{Name: "timeout", DefaultText: "30s, or 0 with --follow", Usage: "give up after no replica has answered for this `TIME`; 0: never"},
-		&cli.BoolFlag{Name: "quiet", Aliases: []string{"q"}, Usage: "don't warn on standard error about lost and changed replicas"},
+		&cli.BoolFlag{Name: "quiet", Aliases: []string{"q"}, Usage: "don't print warnings on standard error"},
 		&cli.BoolFlag{Name: "json", Usage: "print errors and warnings as JSON on standard error"})
 	return &cli.Command{
 		Name:        "tail",
@@ -98,7 +98,8 @@ func tailCommand() *cli.Command {
 }
 
 func runTail(c *cli.Context) error {
-	cfg, p, err := tailConfig(c)
+	var matches tail.Matches
+	cfg, p, err := tailConfig(c, &matches)
 	if err != nil {
 		return err
 	}
@@ -121,6 +122,9 @@ func runTail(c *cli.Context) error {
 		cfg.More = p.More
 	}
 	err = inOneLine(tail.Run(c.Context, c.App.Writer, cfg))
+	if missing := matches.Missing(); err == nil && len(missing) > 0 {
+		cfg.Feed.Logger.Warn("nothing that was read matches the filter", "filter", strings.Join(missing, " "))
+	}
 	if err != nil && failure.Of(err).Code == failure.Compacted {
 		f := failure.Of(err)
 		f.Action = "--from earliest begins with the oldest event left"
@@ -140,7 +144,7 @@ func inOneLine(err error) error {
 }
 
 // tailFormat reads the output format from the options.
-func tailFormat(c *cli.Context, p *tail.Finder) (func() tail.Format, error) {
+func tailFormat(c *cli.Context, p *tail.Finder, matches *tail.Matches) (func() tail.Format, error) {
 	if err := tail.CheckFormat(c.String("format")); err != nil {
 		return nil, misused(c, "format", err)
 	}
@@ -156,21 +160,21 @@ func tailFormat(c *cli.Context, p *tail.Finder) (func() tail.Format, error) {
 		return nil, err
 	}
 	format, err := tail.NewFormat(tail.Options{Format: c.String("format"), Filter: f, Digests: keep,
-		Prefixed: len(p.Numbers) != 1, Namespace: p.Namespace, PlainKeys: c.Bool("plain-keys")})
+		Prefixed: len(p.Numbers) != 1, Namespace: p.Namespace, PlainKeys: c.Bool("plain-keys"), Matches: matches})
 	if err != nil {
 		return nil, failure.Misuse(fmt.Errorf("tail: %w", err))
 	}
 	return format, nil
 }
 
-func tailConfig(c *cli.Context) (cfg tail.Config, p tail.Finder, err error) {
+func tailConfig(c *cli.Context, matches *tail.Matches) (cfg tail.Config, p tail.Finder, err error) {
 	if err := program.NoArguments(c); err != nil {
 		return cfg, p, err
 	}
 	if p, err = tailPlaces(c); err != nil {
 		return cfg, p, err
 	}
-	if cfg.Format, err = tailFormat(c, &p); err != nil {
+	if cfg.Format, err = tailFormat(c, &p, matches); err != nil {
 		return cfg, p, err
 	}
 	if c.Bool("heartbeats") && !c.Bool("follow") {
@@ -206,7 +210,7 @@ func tailPlaces(c *cli.Context) (p tail.Finder, err error) {
 	if p.Snapshot && (c.IsSet("from") || c.IsSet("until")) {
 		return p, misused(c, "snapshot", errors.New("contradicts --from and --until: the state is the present one"))
 	}
-	if p.Namespace, err = chosenNamespace(c); err != nil {
+	if p.Namespace, p.Databases, err = chosenDatabases(c); err != nil {
 		return p, err
 	}
 	from, until, err := bounds(c, "until")
@@ -227,6 +231,9 @@ func tailPlaces(c *cli.Context) (p tail.Finder, err error) {
 	}
 	if p.Numbers, err = tail.ParseNumbers(numbers); err != nil {
 		return p, misused(c, "partition", err)
+	}
+	if p.Databases != nil && p.Numbers != nil {
+		return p, misused(c, "database", errors.New("want one database with --partition or a single position"))
 	}
 	if err := tail.Fits(p.Numbers, p.From.Of(0), p.Until.Of(0)); err != nil {
 		return p, failure.Misuse(fmt.Errorf("tail: %w", err))

@@ -46,6 +46,11 @@ func TestTailAndHistoryOfDatabases(t *testing.T) {
 		{"tail --since " + between, "two three", "partitions=[0]"},
 		{"tail --snapshot --database 1 -o text", "two three", ""},
 		{"tail --snapshot --database 1 --key other", "three", ""},
+		{"tail --database 0 --database 1 --from 1d", "zero one two three", ""},
+		{"tail --key other,typo", "three", `filter="--key typo"`},
+		{"tail --table typo", "", `filter="--table typo"`},
+		{"tail --op hset", "", "nothing that was read matches"},
+		{"history k --database 1,0", "zero one two", ""},
 		{"history k", "zero one two", ""},
 		{"history k --database 1 --from " + between, "two", ""},
 		{"history k --until " + between + " --format debezium", "zero one", "Database 1 (default_db1):"},
@@ -59,6 +64,12 @@ func TestTailAndHistoryOfDatabases(t *testing.T) {
 	}
 	if err := command(t, "tail --from db2/0=2-1").check(4, "", "db2 isn't among the databases"); err != nil {
 		t.Error(err)
+	}
+
+	for _, words := range []string{"tail --database 0,5", "history k --database 0,5"} {
+		if err := command(t, words).check(4, "", "default_db5"); err != nil {
+			t.Error(err)
+		}
 	}
 
 	verified := func(lines string, partitions ...string) {

@@ -18,7 +18,7 @@ import (
 func TestVerify(t *testing.T) {
 	c := newCluster(t, logOf(0, 20), logOf(1, 20))
 	t.Setenv("ZANKV_NODES", c.Address)
-	printed := must(t, "tail --partition all --op del")
+	printed := must(t, "tail -q --partition all --op del")
 	if strings.Count(printed, `"op":"filtered"`) != 40 {
 		t.Fatal(printed)
 	}

@@ -82,8 +82,10 @@ type Finder struct {
 	// Numbers are partitions of Namespace. If there are any, further databases are left out.
 	Numbers     Numbers
 	From, Until DatabasePlaces
-	// Alone leaves out further databases, because the user chose one.
+	// Alone leaves out further databases, because the user has chosen.
 	Alone bool
+	// Databases, unless it is nil, has the numbers of the only databases to print. It needs Alone.
+	Databases []int
 	// Follow and Snapshot are the options of these names. With Patient, First returns Numbers even
 	// if no node answers, so that their readers wait for one.
 	Follow, Snapshot, Patient bool
@@ -114,6 +116,12 @@ func (f *Finder) First(ctx context.Context) (all []Partition, leftOut []string, 
 			names[d.Number] = d.Name
 		} else if !f.Alone {
 			leftOut = append(leftOut, d.Name)
+		}
+	}
+	if f.Databases != nil {
+		names = map[int]string{}
+		for _, number := range f.Databases {
+			names[number] = database.Name(f.Namespace, number)
 		}
 	}
 	for _, listed := range []map[int]Places{f.From.each, f.Until.each} {

@@ -1,6 +1,7 @@
 package tail
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -37,6 +38,8 @@ type Options struct {
 	Namespace string
 	// PlainKeys is event.Lines.PlainKeys for json.
 	PlainKeys bool
+	// Matches, unless it is nil, records what Filter selects.
+	Matches *Matches
 }
 
 // appenders are the formats, by name.
@@ -61,8 +64,11 @@ func NewFormat(o Options) (func() Format, error) {
 	if _, err := message.Compile(o.Filter, ""); err != nil {
 		return nil, err
 	}
+	matches := cmp.Or(o.Matches, new(Matches))
+	matches.watch(o.Filter)
 	return func() Format {
 		f := &lines{line: appenders[o.Format], filter: o.Filter, digests: o.Digests, debezium: o.Format == "debezium"}
+		f.matches = matches
 		if o.Format == "json" {
 			f.json.PlainKeys = o.PlainKeys
 			f.line = func(dst []byte, _ *event.Stamp, _ *event.Event, i int, names event.Names) []byte {
@@ -82,6 +88,7 @@ type lines struct {
 	filter   changefeed.Filter
 	digests  bool
 	debezium bool
+	matches  *Matches
 
 	matcher *message.Matcher // the compiled filter; nil until the first event names the cluster, and without a filter
 	left    []event.Digest   // digests of the mutations left out directly before this one
@@ -100,7 +107,11 @@ func (l *lines) Passes(st *event.Stamp, m *event.Mutation, names event.Names) (b
 		}
 		l.matcher = matcher
 	}
-	return l.matcher.Match(m, names), nil
+	passes := l.matcher.Match(m, names)
+	if passes {
+		l.matches.note(m, names)
+	}
+	return passes, nil
 }
 
 func (l *lines) Event(dst []byte, st *event.Stamp, ev *event.Event, names event.Names) ([]byte, bool, error) {
