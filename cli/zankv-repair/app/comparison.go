@@ -1,7 +1,11 @@
 package app
 
 import (
+	"bytes"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/urfave/cli/v2"
@@ -9,6 +13,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
@@ -17,15 +22,17 @@ import (
 
 // comparison is one run of diff over all databases of a namespace.
 type comparison struct {
-	c     *cli.Context
-	a, b  *databases
-	names [2]string
-	since contents.Times
-	rules *plan.Rules
-	plan  *plan.Writer // nil without --plan
+	c      *cli.Context
+	a, b   *databases
+	names  [2]string
+	since  contents.Times
+	tables []string // in the order of their keys; nil without --table
+	rules  *plan.Rules
+	plan   *plan.Writer // nil without --plan
 
 	found atomic.Uint64 // the progress line reads it
 	busy  uint64
+	empty []string // the tables without a key on either side
 }
 
 func (m *comparison) run() error {
@@ -33,6 +40,9 @@ func (m *comparison) run() error {
 		return term.Count(m.found.Load(), "difference") + " found so far"
 	})
 	defer show.End()
+	if err := m.findEmptyTables(); err != nil {
+		return err
+	}
 	if err := m.compareLibraries(); err != nil {
 		return err
 	}
@@ -65,9 +75,6 @@ func (m *comparison) compare(number int) error {
 		Content: m.c.Bool("content"),
 		Details: true, Found: m.differs, Busy: func(key []byte) error { return m.leftOut(number, key) },
 	}
-	if m.c.IsSet("table") {
-		o.From, o.To = diff.TableRange(m.c.String("table"))
-	}
 	if m.plan != nil {
 		var done bool
 		if o.From, done = m.plan.From(number, o.From); done {
@@ -80,8 +87,44 @@ func (m *comparison) compare(number int) error {
 			return m.plan.Through(key)
 		}
 	}
+	if m.tables != nil {
+		return m.compareTables(o)
+	}
 	_, err := diff.Run(m.c.Context, o)
 	return err
+}
+
+// compareTables compares the keys of the tables from o.From on.
+func (m *comparison) compareTables(o diff.Options) error {
+	for _, table := range m.tables {
+		from, to := diff.TableRange(table)
+		if bytes.Compare(to, o.From) <= 0 {
+			continue
+		}
+		o.From, o.To = slices.MaxFunc([][]byte{from, o.From}, bytes.Compare), to
+		if _, err := diff.Run(m.c.Context, o); err != nil {
+			return err
+		}
+		o.From = to
+	}
+	return nil
+}
+
+// findEmptyTables asks the sides, because a resumed comparison doesn't visit all tables.
+func (m *comparison) findEmptyTables() (err error) {
+	sides := slices.AppendSeq(slices.Collect(maps.Values(m.a.sides)), maps.Values(m.b.sides))
+	for _, table := range m.tables {
+		found := false
+		for i := 0; i < len(sides) && !found; i++ {
+			if found, err = diff.HasTable(m.c.Context, sides[i], table); err != nil {
+				return err
+			}
+		}
+		if !found {
+			m.empty = append(m.empty, table)
+		}
+	}
+	return nil
 }
 
 func (m *comparison) differs(d *diff.Difference) error {
@@ -131,6 +174,13 @@ func (m *comparison) sumUp() error {
 	differences := m.found.Load()
 	if m.plan != nil {
 		differences = m.plan.Entries()
+	}
+	if len(m.empty) > 0 {
+		text := fmt.Sprintf("--table %s matches no key on either side", strings.Join(m.empty, ","))
+		if differences == 0 && m.busy == 0 {
+			return failure.New(failure.NotFound, program.TablesHint, "%s", text)
+		}
+		program.Warn(m.c.App, text)
 	}
 	switch {
 	case differences > 0:

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	clusterclient "github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/replaypb"
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -39,12 +42,16 @@ func logFlags(cluster string, timeout time.Duration, more ...cli.Flag) []cli.Fla
 	return append([]cli.Flag{
 		clusterFlag(cluster, "the cluster that has the conflict log"),
 		&cli.StringFlag{Name: "namespace", Value: "default", Usage: "`NAME` of the namespace"}, jsonFlag(), timeoutFlag(timeout),
-		&cli.IntFlag{Name: "database", Usage: "only the database with this `NUMBER`", DefaultText: "all"},
+		program.DatabasesFlag(),
 	}, more...)
 }
 
 // open calls f with the conflict logs that the flags name, and with the id of their cluster.
 func open(c *cli.Context, f func(ctx context.Context, log conflicts.Logs, cluster string) error) error {
+	numbers, err := program.Databases(c)
+	if err != nil {
+		return err
+	}
 	cluster, err := dial(c, "nodes")
 	if err != nil {
 		return err
@@ -54,10 +61,17 @@ func open(c *cli.Context, f func(ctx context.Context, log conflicts.Logs, cluste
 	if err != nil {
 		return err
 	}
+	all := clusterclient.Databases(top, c.String("namespace"))
+	for _, number := range numbers {
+		if !slices.ContainsFunc(all, func(d clusterclient.Database) bool { return d.Number == number }) {
+			return failure.New(failure.NotFound, "check --database", "namespace %s of cluster %s has no database %d",
+				c.String("namespace"), top.Cluster, number)
+		}
+	}
 	var logs conflicts.Logs
-	for i, d := range clusterclient.Databases(top, c.String("namespace")) {
+	for i, d := range all {
 		log := &conflicts.Log{Cluster: cluster, Namespace: d.Name}
-		if c.IsSet("database") && c.Int("database") != d.Number {
+		if numbers != nil && !slices.Contains(numbers, d.Number) {
 			continue
 		}
 		if i > 0 {
@@ -70,10 +84,6 @@ func open(c *cli.Context, f func(ctx context.Context, log conflicts.Logs, cluste
 			return err
 		}
 		logs = append(logs, log)
-	}
-	if len(logs) == 0 {
-		return failure.New(failure.NotFound, "check --database", "namespace %s of cluster %s has no database %d",
-			c.String("namespace"), top.Cluster, c.Int("database"))
 	}
 	return f(c.Context, logs, top.Cluster)
 }
@@ -121,11 +131,33 @@ func listConflicts(c *cli.Context) error {
 		return misused(c, "limit", errors.New("want 0 or more"))
 	}
 	return open(c, func(ctx context.Context, log conflicts.Logs, cluster string) error {
+		all := func(each func(*client.Row) error) error { return eachMatch(ctx, c, log, f, limit, each) }
 		if c.Bool("json") {
-			return log.Each(ctx, f, limit, func(r *client.Row) error { return conflicts.JSON(c.App.Writer, r) })
+			return all(func(r *client.Row) error { return conflicts.JSON(c.App.Writer, r) })
 		}
-		return listTable(c, log, cluster, func(each func(*client.Row) error) error { return log.Each(ctx, f, limit, each) })
+		return listTable(c, log, cluster, all)
 	})
+}
+
+// eachMatch is Logs.Each, with a warning if --key or one of the tables selects no row.
+func eachMatch(ctx context.Context, c *cli.Context, log conflicts.Logs, f *replaypb.Filter, limit int,
+	each func(*client.Row) error,
+) error {
+	rows, missing := 0, slices.Clone(f.Tables)
+	err := log.Each(ctx, f, limit, func(r *client.Row) error {
+		rows++
+		table, _ := event.Table(r.Key())
+		missing = slices.DeleteFunc(missing, func(name string) bool { return name == string(table) })
+		return each(r)
+	})
+	switch {
+	case err != nil, limit > 0 && rows >= limit:
+	case len(missing) > 0:
+		program.Warn(c.App, "no row matches the filter for --table "+strings.Join(missing, ","))
+	case rows == 0 && len(f.Keys) > 0:
+		program.Warn(c.App, "no row matches the filter for --key "+strings.Join(f.Keys, ","))
+	}
+	return err
 }
 
 // tableRows is the largest number of rows in a table. A longer list is printed as several tables,
@@ -255,7 +287,7 @@ func purge(c *cli.Context) error {
 			return purgeAfter(c, cluster, len(rows), "row", func() (uint64, error) { return log.Purge(ctx, rows) })
 		}
 		count := 0
-		if err := log.Each(ctx, f, 0, func(*client.Row) error { count++; return nil }); err != nil {
+		if err := eachMatch(ctx, c, log, f, 0, func(*client.Row) error { count++; return nil }); err != nil {
 			return err
 		}
 		noun := "row"

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -46,7 +48,7 @@ Exit codes:
    0  nothing differs
    1  keys, libraries or indexes differ
    2  invalid command line
-   4  no such namespace
+   4  no such namespace, or a table has no key on either side
    5  the comparison ended early, or skipped keys that are written constantly`,
 		Flags: []cli.Flag{
 			nodesFlag("a", "`HOST:GRPC[,…]` of the first cluster, or the path of a backup"),
@@ -60,7 +62,7 @@ Exit codes:
 					"backups"},
 			&cli.StringFlag{Name: "namespace", Value: "default", Usage: "`NAME` of the namespace"},
 			&cli.StringFlag{Name: "since", Usage: "only keys that were changed on either side since this `TIME`, position or last-switch"},
-			&cli.StringFlag{Name: "table", Usage: "only keys of the table `NAME`"},
+			program.TablesFlag(),
 			&cli.StringFlag{Name: "plan", Usage: "write a plan for apply to `FILE`"},
 			&cli.StringSliceFlag{Name: "prefer", Usage: "whose content the plan chooses: `RULE`, as newest or users=A; may be repeated"},
 			jsonFlag(), timeoutFlag(0),
@@ -114,6 +116,11 @@ func runDiff(c *cli.Context) error {
 	if c.IsSet("prefer") && !c.IsSet("plan") {
 		return misused(c, "prefer", errors.New("it is for a plan: add --plan FILE"))
 	}
+	tables := program.Names(c, "table")
+	if c.IsSet("table") && len(tables) == 0 {
+		return misused(c, "table", errors.New("names nothing"))
+	}
+	slices.SortFunc(tables, func(x, y string) int { return strings.Compare(x+":", y+":") })
 	a, err := openSide(c, "a")
 	if err != nil {
 		return err
@@ -130,9 +137,9 @@ func runDiff(c *cli.Context) error {
 	case !both && c.IsSet("plan"):
 		return misused(c, "plan", errors.New("a plan is for two running clusters; restore writes the keys of a backup"))
 	}
-	all := &comparison{c: c, a: a, b: b, names: [2]string{a.of(0).Name(), b.of(0).Name()}, rules: rules}
+	all := &comparison{c: c, a: a, b: b, names: [2]string{a.of(0).Name(), b.of(0).Name()}, rules: rules, tables: tables}
 	if c.IsSet("since") {
-		if all.since, err = contents.Since(c.Context, c.String("since"), a.live, b.live); err != nil {
+		if all.since, err = diffSince(c, a, b); err != nil {
 			return err
 		}
 	}
@@ -206,7 +213,7 @@ func openSide(c *cli.Context, flag string) (*databases, error) {
 
 // scopeOf describes what is compared, so that only the same comparison continues a plan.
 func scopeOf(c *cli.Context) string {
-	return fmt.Sprintf("table %q since %q", c.String("table"), c.String("since"))
+	return fmt.Sprintf("table %q since %q", strings.Join(c.StringSlice("table"), ","), c.String("since"))
 }
 
 func headOf(c *cli.Context, names [2]string) plan.Head {

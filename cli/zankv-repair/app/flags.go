@@ -39,14 +39,14 @@ func clusterFlag(value, of string) cli.Flag {
 }
 
 func kafkaFlag() cli.Flag {
-	return &cli.StringFlag{Name: "kafka", DefaultText: "that of the link's consumer",
+	return &cli.StringSliceFlag{Name: "kafka", DefaultText: "that of the link's consumer",
 		Usage: "`URI` with which this machine reads the topic of a link through Kafka; separate several with " +
 			"spaces"}
 }
 
 // kafkaURIs returns the URIs in --kafka.
 func kafkaURIs(c *cli.Context) ([]string, error) {
-	all := strings.Fields(c.String("kafka"))
+	all := strings.Fields(strings.Join(c.StringSlice("kafka"), " "))
 	for _, uri := range all {
 		path, _, _ := strings.Cut(uri, "?")
 		if rest, ok := strings.CutPrefix(path, "kafka://"); !ok || !strings.Contains(rest, "/") {
@@ -82,7 +82,7 @@ func misused(c *cli.Context, flag string, err error) error {
 
 func filterFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringSliceFlag{Name: "table", Usage: "only keys of these tables: `NAMES`, separated by commas; may be repeated"},
+		program.TablesFlag(),
 		&cli.StringSliceFlag{Name: "key", Usage: "only keys that match one of these `PATTERNS`, in the syntax of KEYS, separated by commas (a comma within one: \\,); may be repeated"},
 		&cli.StringSliceFlag{Name: "reason", Usage: "only these `REASONS`: " + strings.Join(reasons(), ", ") + "; may be repeated"},
 		&cli.StringSliceFlag{Name: "source", Usage: "only changes from these clusters: `IDS`, separated by commas; may be repeated"},
@@ -108,8 +108,13 @@ func filtered(c *cli.Context) bool {
 
 // filter reads the filter from the options, except for --partition.
 func filter(c *cli.Context) (*replaypb.Filter, error) {
+	tables, err := program.Tables(c, "table")
+	if err != nil {
+		return nil, err
+	}
 	f := &replaypb.Filter{
-		Tables: program.List(c.StringSlice("table"), false), Keys: program.List(c.StringSlice("key"), true), Reasons: program.List(c.StringSlice("reason"), false),
+		Tables: tables, Keys: program.List(c.StringSlice("key"), true),
+		Reasons: program.List(c.StringSlice("reason"), false),
 		Sources: program.List(c.StringSlice("source"), false), Diverged: c.Bool("diverged"),
 	}
 	for flag, values := range map[string][]string{"table": f.Tables, "key": f.Keys, "reason": f.Reasons, "source": f.Sources} {
@@ -122,27 +127,11 @@ func filter(c *cli.Context) (*replaypb.Filter, error) {
 			return nil, misused(c, "reason", fmt.Errorf("%q is none of %s", r, strings.Join(reasons(), ", ")))
 		}
 	}
-	var err error
-	if f.Since, err = moment(c.String("since"), time.Now()); err != nil {
-		return nil, misused(c, "since", err)
+	if f.Since, err = utcTime(c, "since", program.Start); err != nil {
+		return nil, err
 	}
-	if f.Until, err = moment(c.String("until"), time.Now()); err != nil {
-		return nil, misused(c, "until", err)
-	}
-	return f, nil
-}
-
-// moment parses a time, or an age before now, and returns it in ns since 1970. It returns 0 for an
-// empty string.
-func moment(s string, now time.Time) (int64, error) {
-	if s == "" {
-		return 0, nil
-	}
-	t, err := program.Moment(s, now.UTC())
-	if err != nil {
-		return 0, err
-	}
-	return t.UnixNano(), nil
+	f.Until, err = utcTime(c, "until", program.Moment)
+	return f, err
 }
 
 // partitions returns the partitions in --partition, or all if it isn't set.

@@ -133,7 +133,7 @@ func TestLibrariesInTools(t *testing.T) {
 			t.Errorf("%s: %+v", words, r)
 		}
 	}
-	if r := command(t, "diff --table users"+between); r.code != 0 {
+	if r := command(t, "diff --table users"+between); r.code != 4 || r.stdout != "" { // no key, and no library
 		t.Errorf("a table: %+v", r)
 	}
 	if s := standing(t, w); way(t, &s, "dc-a").Entries != 1 {

@@ -273,13 +273,17 @@ func runExport(c *cli.Context) error {
 	if c.IsSet("since") == c.IsSet("survivor") {
 		return failure.Misuse(errors.New("export: give either --survivor or --since"))
 	}
+	since, err := program.Place(c.String("since"), time.Now(), program.Start)
+	if err != nil {
+		return misused(c, "since", err)
+	}
 	cluster, err := dial(c, "nodes")
 	if err != nil {
 		return err
 	}
 	defer cluster.Close()
 	files, err := loss.Export(c.Context, cluster, c.String("namespace"), c.Args().First(),
-		func(from *contents.Live) ([]tail.Partition, error) { return exported(c, from) })
+		func(from *contents.Live) ([]tail.Partition, error) { return exported(c, from, since) })
 	if err != nil {
 		return err
 	}
@@ -297,7 +301,7 @@ func runExport(c *cli.Context) error {
 }
 
 // exported returns the partitions of a database, and where their missing writes begin.
-func exported(c *cli.Context, from *contents.Live) ([]tail.Partition, error) {
+func exported(c *cli.Context, from *contents.Live, since string) ([]tail.Partition, error) {
 	if c.IsSet("survivor") {
 		survivor, err := dial(c, "survivor")
 		if err != nil {
@@ -306,7 +310,6 @@ func exported(c *cli.Context, from *contents.Live) ([]tail.Partition, error) {
 		defer survivor.Close()
 		return loss.Missing(c.Context, from, survivor)
 	}
-	since := c.String("since")
 	_, _, noPosition := event.ParsePositionOf(strings.TrimSpace(since))
 	if from.Namespace != c.String("namespace") && (noPosition == nil || strings.Contains(since, "=")) {
 		since = "earliest" // the positions are those of database 0

@@ -56,19 +56,21 @@ func (s *Start) InFull(key []byte) bool {
 // Times has a Start for each database.
 type Times [database.Count]Start
 
-// Since returns times such that everything after a point in the past is later. The point is a time,
-// an age, LastSwitch, or positions in the logs of a: one, if it has one partition, or a list as
+// At returns the same time, in ns, for all databases.
+func At(ns int64) (since Times) {
+	for number := range since {
+		since[number].Time = ns
+	}
+	return since
+}
+
+// Since returns times such that everything after a point in the past is later. The point is
+// LastSwitch, or positions in the logs of a: one, if it has one partition, or a list as
 // "0=2-1041,1=2-99,jobs_db1-0=2-7". A database without a position or a switch gets 0. a and b have
 // the databases of running clusters, and are empty for other sides.
 func Since(ctx context.Context, text string, a, b map[int]*Live) (since Times, err error) {
 	if text == LastSwitch {
 		return lastSwitch(ctx, a, b)
-	}
-	if at, ok := moment(text, time.Now()); ok {
-		for number := range since {
-			since[number].Time = at
-		}
-		return since, nil
 	}
 	if len(a) == 0 {
 		return since, failure.New(failure.Invalid, "give a time",
@@ -138,18 +140,6 @@ func (l *Live) around(ctx context.Context, number uint32, p Place) (last, next i
 		return 0, next, nil
 	}
 	return last, next, err
-}
-
-func moment(s string, now time.Time) (int64, bool) {
-	if age, err := time.ParseDuration(s); err == nil && age >= 0 {
-		return now.Add(-age).UnixNano(), true
-	}
-	for _, layout := range []string{time.RFC3339Nano, time.DateOnly} {
-		if t, err := time.Parse(layout, s); err == nil {
-			return t.UnixNano(), true
-		}
-	}
-	return 0, false
 }
 
 // positions parses positions, and returns them by database and partition.

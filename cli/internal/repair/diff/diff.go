@@ -259,6 +259,3 @@ func (r *run) list(ctx context.Context, buckets uint32, wanted []uint32) ([][]by
 	slices.SortFunc(keys, bytes.Compare)
 	return keys, err
 }
-
-// TableRange returns the range of the keys of a table.
-func TableRange(table string) (from, to []byte) { return []byte(table + ":"), []byte(table + ";") }
