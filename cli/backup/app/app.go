@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -24,7 +25,7 @@ import (
 
 const description = `Each partition is read at one position, while clients keep writing. Its keys go to files named
 type:yyyy-mm-dd:namespace:table.db in --data-dir. A manifest (.json) beside them marks a complete backup. To resume
-an interrupted backup, run the same command again.
+an interrupted backup, run the same command again. Each table in --table gets a backup of its own.
 
 Examples:
    backup --nodes 10.1.0.1:12382 --namespace default --table users
@@ -47,12 +48,12 @@ func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 				Usage: "`HOST:PORT[,…]` of data nodes (gRPC), or of placement drivers"},
 			&cli.StringFlag{Name: "namespace", Aliases: []string{"ns"}, Value: "default",
 				Usage: "`NAMESPACE` to back up, with all its databases"},
-			&cli.StringFlag{Name: "table", Usage: "only this `TABLE`; without it, all tables and the keys without one"},
+			program.TablesFlag(),
 			&cli.StringFlag{Name: "data-dir", Aliases: []string{"data_dir"}, Value: "data",
 				Usage: "`DIRECTORY` for the files, or s3://BUCKET/PREFIX"},
 			&cli.StringFlag{Name: "type", Value: "all", Usage: "`TYPES` of keys: all, or some of kv,hash,set,zset,list,stream"},
 			&cli.Int64Flag{Name: "qps", Value: 1000, Usage: "read at most this `NUMBER` of keys per second; 0: no limit"},
-			&cli.Int64Flag{Name: "bytes-per-second", Usage: "read at most this `NUMBER` of bytes per second; 0: no limit"},
+			&cli.Int64Flag{Name: "bytes-per-second", Usage: "read at most this many `BYTES` per second; 0: no limit"},
 			&cli.Int64Flag{Name: "parallel",
 				Usage: "read this `NUMBER` of partitions in parallel; 0: up to 4, fewer if --qps is low"},
 			&cli.BoolFlag{Name: "stale", DisableDefaultText: true,
@@ -128,6 +129,50 @@ func run(c *cli.Context) error {
 	if err := checkRegularFlags(c); err != nil {
 		return failure.Misuse(err)
 	}
+	tables := program.Names(c, "table")
+	if len(tables) == 0 {
+		if strings.Join(c.StringSlice("table"), "") != "" {
+			return failure.Misuse(errors.New("--table names nothing"))
+		}
+		tables = []string{""}
+	}
+	j := &job{kinds: kinds, server: server}
+	for i, table := range tables {
+		if err := j.backUp(c, table); err != nil {
+			return withTablesLeft(err, tables, i)
+		}
+	}
+	if len(tables) > 1 && !j.hasKeys { // they may be the halves of one name with a comma
+		return failure.New(failure.NotFound, program.TablesHint, "none of the tables has a key")
+	}
+	if err := j.cluster.note(c, true); err != nil {
+		fmt.Fprintln(c.App.ErrWriter, "warning: the cluster wasn't told of this backup, so it can't tell when one "+
+			"is overdue: "+term.Plain(err.Error()))
+	}
+	return nil
+}
+
+// withTablesLeft names the table that has failed and those after it, if there are several.
+func withTablesLeft(err error, tables []string, failed int) error {
+	if len(tables) == 1 {
+		return err
+	}
+	f := failure.Of(failure.Interrupted(err))
+	f.Message += fmt.Sprintf(" (tables left: %q)", tables[failed:])
+	return f
+}
+
+// job makes the backups of one command line.
+type job struct {
+	kinds  []backupfmt.Type
+	server rdb.Server
+
+	cluster target // as the last backup has found it
+	hasKeys bool   // in any of the backups
+}
+
+// backUp makes the backup of one table, or of all keys if table is "".
+func (j *job) backUp(c *cli.Context, table string) error {
 	var state dump.Progress
 	display := term.ShowProgress(c.App.ErrWriter, state.String)
 	defer display.End()
@@ -143,8 +188,8 @@ func run(c *cli.Context) error {
 	}
 	began := time.Now()
 	manifest, _, err := dump.Run(c.Context, dump.Options{
-		Nodes: nodes, Namespace: c.String("namespace"), Table: c.String("table"),
-		Types: kinds, Dir: c.String("data-dir"),
+		Nodes: nodes, Namespace: c.String("namespace"), Table: table,
+		Types: j.kinds, Dir: c.String("data-dir"),
 		KeysPerSecond: c.Int64("qps"), BytesPerSecond: c.Int64("bytes-per-second"), Parallel: int(c.Int64("parallel")), AtLeast: all[0].AtLeast,
 		Archive: all[0].Archive, Databases: all.further(), Version: program.Version(), Now: time.Now, Say: display.Say,
 		Settings: settings,
@@ -153,8 +198,8 @@ func run(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if format == "rdb" {
-		if err := toRDB(c, manifest, server); err != nil {
+	if c.String("format") == "rdb" {
+		if err := toRDB(c, manifest, j.server); err != nil {
 			return err
 		}
 	}
@@ -173,9 +218,12 @@ func run(c *cli.Context) error {
 		display.Say("note: " + term.Plain(leftOut))
 	}
 	hasKeys := slices.ContainsFunc(made, func(b backupdir.Database) bool { return b.Manifest.Keys() > 0 })
-	if table := c.String("table"); table != "" && !hasKeys {
+	j.cluster, j.hasKeys = cluster, j.hasKeys || hasKeys
+	if table != "" && !hasKeys {
 		display.Say(fmt.Sprintf("warning: the backup is empty: no key of %s with --type %s begins with %q; check --table",
 			c.String("namespace"), c.String("type"), table+":"))
+	} else if !hasKeys && len(j.kinds) < len(backupfmt.Types) {
+		display.Say("warning: the backup is empty: no key matches --type " + c.String("type"))
 	}
 	if err := all.continues(c.Context, made); err != nil {
 		f := failure.Of(err)
@@ -185,12 +233,8 @@ func run(c *cli.Context) error {
 	if err := checkWhole(c, nodes, top); err != nil {
 		return err
 	}
-	if c.String("table") == "" && len(kinds) == len(backupfmt.Types) {
+	if table == "" && len(j.kinds) == len(backupfmt.Types) {
 		all.endGaps(c.Context, display.Say)
-	}
-	if err := cluster.note(c, true); err != nil {
-		display.Say("warning: the cluster wasn't told of this backup, so it can't tell when one is overdue: " +
-			term.Plain(err.Error()))
 	}
 	return nil
 }

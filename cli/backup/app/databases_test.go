@@ -45,7 +45,8 @@ func TestBackupOfDatabases(t *testing.T) {
 		expect(t, into(dir), 0, ":default:.json: 3 keys, ", "\n  database 0: 1 key, ", "\n  database 3: 2 keys, ")
 		expect(t, []string{"verify", dir}, 0, "\ndatabases/all:", ":default_db3:.json     2 ")
 		// A job that names the database, as earlier releases needed, still works.
-		if out := expect(t, into(dir, "-ns", "default_db3"), 0, ": 2 keys, "); strings.Contains(out, "database 3") {
+		named := []string{"-lookup", s.GRPC, "-ns", "default_db3", "-data_dir", dir}
+		if out := expect(t, named, 0, ": 2 keys, "); strings.Contains(out, "database 3") {
 			t.Error(out)
 		}
 		further, err := filepath.Glob(filepath.Join(dir, "databases", "*.json"))
