@@ -16,6 +16,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/datanode/optimize"
 	"github.com/zankv/zankv/cluster/meta"
@@ -34,7 +35,7 @@ type dataNode = placedriver.NodeHealth
 func optimizeCommand() *cli.Command {
 	return command("optimize", "", "compact the stores of the data nodes, one node at a time", runOptimize,
 		&cli.StringFlag{Name: "namespace", Usage: "only the namespace `NAME`, with its databases"},
-		&cli.StringFlag{Name: "table", Usage: "only this `TABLE` of the namespace"},
+		program.TablesFlag(),
 		&cli.StringFlag{Name: "node", Usage: "only the nodes `ID[,…]`"},
 	)
 }
@@ -47,7 +48,24 @@ type optimized struct {
 }
 
 func runOptimize(c *cli.Context, d *drivers) error {
-	path, err := optimizeRoute(c)
+	tables := program.Names(c, "table")
+	if len(tables) == 0 {
+		return optimizeTable(c, d, "")
+	}
+	for i, table := range tables {
+		if err := optimizeTable(c, d, table); err != nil {
+			if left := tables[i+1:]; len(left) > 0 {
+				program.Warn(c.App, fmt.Sprintf("no node has optimised the tables %q", left))
+			}
+			return err
+		}
+	}
+	return nil
+}
+
+// optimizeTable compacts one table on the nodes, or all keys if table is "".
+func optimizeTable(c *cli.Context, d *drivers, table string) error {
+	path, err := optimizeRoute(c, table)
 	if err != nil {
 		return err
 	}
@@ -85,8 +103,8 @@ func runOptimize(c *cli.Context, d *drivers) error {
 	return failure.New(why.Code, "repeat the command with --node "+strings.Join(left, ","), "%s", why.Message)
 }
 
-func optimizeRoute(c *cli.Context) (string, error) {
-	namespace, table := c.String("namespace"), c.String("table")
+func optimizeRoute(c *cli.Context, table string) (string, error) {
+	namespace := c.String("namespace")
 	switch {
 	case c.IsSet("namespace") && namespace == "", c.IsSet("table") && table == "":
 		return "", failure.Misuse(errors.New("--namespace and --table can't be empty"))

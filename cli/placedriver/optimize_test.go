@@ -81,6 +81,7 @@ func TestOptimize(t *testing.T) {
 		fmt.Sprintf(`^node %d: 2 partitions in .* before, .* after\n$`, results[1].Node))
 	check("--namespace default --table ..", 0, `^(node \d+: 2 partitions .*\n){2}$`)
 	check("--table logs", 2, `needs --namespace`)
+	check("--namespace default --table a:b --table c", 2, `no node has optimised the tables \["c"\]`)
 	check("--namespace default --table a:b", 2,
 		fmt.Sprintf(`(?s)colon.*--node %d,%d`, results[0].Node, results[1].Node))
 	check("--namespace nobody", 4, `no namespace`)

@@ -31,7 +31,7 @@ func tableCommand() *cli.Command {
 				&cli.StringFlag{Name: "from", Usage: "the keys from `KEY` on, which is given without its table"},
 				&cli.StringFlag{Name: "to", Usage: "the keys before `KEY`, which is given without its table"},
 				&cli.BoolFlag{Name: "all", Usage: "the whole table"},
-				&cli.IntFlag{Name: "database", DefaultText: "all", Usage: "only in database `N`"},
+				program.DatabasesFlag(),
 				&cli.BoolFlag{Name: "dry-run", Usage: "only count the keys"},
 				&cli.StringFlag{Name: "yes", Usage: "repeat the `NAMESPACE/TABLE` to skip the confirmation"}),
 		},
@@ -41,8 +41,9 @@ func tableCommand() *cli.Command {
 // rangeOrder is a request to a data node's /kv/delrange.
 type rangeOrder struct {
 	nodeapi.RangeRequest
-	path  string
-	nodes []string // HTTP addresses
+	path      string
+	nodes     []string // HTTP addresses
+	databases []int    // nil for all
 }
 
 // rangeAnswer is a line of the node's answer.
@@ -64,8 +65,9 @@ func deleteRange(c *cli.Context, d *drivers) error {
 		}
 	}
 	warning := ""
-	if order.DryRun = true; c.Bool("dry-run") || !c.IsSet("yes") {
-		counted, err := order.send(c, d)
+	// With several databases, counting finds a wrong number before anything is deleted.
+	if order.DryRun = true; c.Bool("dry-run") || !c.IsSet("yes") || len(order.databases) > 1 {
+		counted, err := order.run(c, d)
 		if err != nil {
 			return err
 		}
@@ -78,7 +80,7 @@ func deleteRange(c *cli.Context, d *drivers) error {
 		return err
 	}
 	order.DryRun = false
-	deleted, err := order.send(c, d)
+	deleted, err := order.run(c, d)
 	if err != nil {
 		return err
 	}
@@ -107,10 +109,9 @@ func rangeOrderOf(c *cli.Context) (*rangeOrder, error) {
 		o.EndTo = prefixEnd(c.String("prefix"))
 	}
 	o.path = "/kv/delrange/" + url.PathEscape(namespace) + "/" + url.PathEscape(table) + "?progress=true"
-	if c.IsSet("database") {
-		o.path += fmt.Sprint("&database=", c.Int("database"))
-	}
-	return o, nil
+	var err error
+	o.databases, err = program.Databases(c)
+	return o, err
 }
 
 // prefixEnd returns the least key above all with a prefix, or nil for the end of the table.
@@ -121,6 +122,26 @@ func prefixEnd(prefix string) []byte {
 		}
 	}
 	return nil
+}
+
+// run sends the order for each chosen database, and adds up the answers.
+func (o *rangeOrder) run(c *cli.Context, d *drivers) (*rangeAnswer, error) {
+	if o.databases == nil {
+		return o.send(c, d)
+	}
+	sum := &rangeAnswer{Done: true, DryRun: o.DryRun, Databases: []nodeapi.RangeDatabase{}}
+	for _, number := range o.databases {
+		one := *o
+		one.path += fmt.Sprint("&database=", number)
+		a, err := one.send(c, d)
+		if err != nil {
+			return nil, err
+		}
+		sum.Keys, sum.Counted = sum.Keys+a.Keys, sum.Counted+a.Counted
+		sum.Partitions, sum.PartitionsDone = sum.Partitions+a.Partitions, sum.PartitionsDone+a.PartitionsDone
+		sum.Databases = append(sum.Databases, a.Databases...)
+	}
+	return sum, nil
 }
 
 // send gives the order to the first node that answers, and shows its progress.

@@ -38,6 +38,8 @@ func TestDeleteRange(t *testing.T) {
 		{"default/t --prefix a --yes default", 2, "nothing was done"},
 		{"default/t --all --dry-run --yes default/t", 0,
 			"default/t: 10 keys (5 in database 0, 5 in database 2) would be deleted\n"},
+		{"default/t --all --database 0 --database 2 --dry-run", 0, "10 keys (5 in database 0, 5 in database 2)"},
+		{"default/t --from c --from a --yes default/t", 2, "--from is given 2 times"},
 		{"default/t --prefix a --database 0 --yes default/t", 0, "default/t: deleted 2 keys\n"},
 		{"default/t --from a2 --to d --yes default/t", 0, "deleted 5 keys (2 in database 0, 3 in database 2)\n"},
 		{"default/t --all --yes default/t --json", 0, "\"dryrun\": false,\n  \"keys\": 3,"},
