@@ -53,7 +53,10 @@ func Open(at Location, patience time.Duration) (*Bucket, error) {
 	if err != nil {
 		return nil, &Error{Do: "open", At: at, Why: err.Error(), Final: true, Err: err}
 	}
-	o := &minio.Options{Creds: credentials.New(from), Transport: connections, Secure: u.Scheme == "https", Region: full.Region, MaxRetries: firstAttempts + int(patience/pause)}
+	o := &minio.Options{
+		Creds: credentials.New(from), Transport: watchedTransport{connections}, Secure: u.Scheme == "https",
+		Region: full.Region, MaxRetries: firstAttempts + int(patience/pause),
+	}
 	if o.Region == "" && !strings.HasSuffix(u.Hostname(), ".amazonaws.com") {
 		o.Region = "us-east-1" // what other servers go by, unless they are told
 	}
@@ -84,7 +87,7 @@ func (b *Bucket) Check(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for o := range b.first.ListObjectsIter(ctx, b.at.Bucket, minio.ListObjectsOptions{Prefix: b.key(""), MaxKeys: 1}) {
-		return b.explain(o.Err, "list", "")
+		return b.explain(ctx, o.Err, "list", "")
 	}
 	return ctx.Err()
 }
@@ -100,8 +103,10 @@ type Entry struct {
 
 // Stat returns nil if an object exists. Its error is fs.ErrNotExist if it doesn't.
 func (b *Bucket) Stat(ctx context.Context, name string) error {
+	ctx, cancel := limitStalls(ctx)
+	defer cancel()
 	if _, err := b.client.StatObject(ctx, b.at.Bucket, b.key(name), minio.StatObjectOptions{}); err != nil {
-		return b.explain(err, "read", name)
+		return b.explain(ctx, err, "read", name)
 	}
 	return nil
 }
@@ -113,11 +118,11 @@ func (b *Bucket) List(ctx context.Context, folder string) (all []Entry, err erro
 	if prefix = strings.Trim(prefix, "/"); prefix != "" {
 		prefix += "/"
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := limitStalls(ctx)
 	defer cancel()
 	for o := range b.client.ListObjectsIter(ctx, b.at.Bucket, minio.ListObjectsOptions{Prefix: prefix}) {
 		if o.Err != nil {
-			return nil, b.explain(o.Err, "list", folder)
+			return nil, b.explain(ctx, o.Err, "list", folder)
 		}
 		name, isFolder := strings.CutSuffix(strings.TrimPrefix(o.Key, prefix), "/")
 		if name != "" {
@@ -151,10 +156,12 @@ const longestConflict = 3 * time.Second
 
 // tryCreate returns fs.ErrNotExist if the write was refused although there is no such object.
 func (b *Bucket) tryCreate(ctx context.Context, name string, content []byte) error {
+	ctx, cancel := limitStalls(ctx)
+	defer cancel()
 	o := minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, DisableContentSha256: len(content) == 0}
 	o.SetMatchETagExcept("*")
 	_, err := b.client.Client.PutObject(ctx, b.at.Bucket, b.key(name), bytes.NewReader(content), int64(len(content)), o)
-	if err = b.explain(err, "write", name); !errors.Is(err, fs.ErrExist) {
+	if err = b.explain(ctx, err, "write", name); !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	there, failed := b.Read(ctx, name, int64(len(content))+1)
@@ -173,6 +180,8 @@ func (b *Bucket) Put(ctx context.Context, name string, content io.Reader, size i
 }
 
 func (b *Bucket) put(ctx context.Context, name string, content io.Reader, size int64, o minio.PutObjectOptions) error {
+	ctx, cancel := limitStalls(ctx)
+	defer cancel()
 	o.SendContentMd5, o.PartSize, o.ConcurrentStreamParts = true, partBytes, true
 	o.DisableContentSha256 = size == 0 // the library would sign an empty content in a way that sends some bytes
 	sent := size
@@ -185,7 +194,7 @@ func (b *Bucket) put(ctx context.Context, name string, content io.Reader, size i
 	if err == nil && info.Size != size {
 		err = fmt.Errorf("%d bytes arrived, want %d", info.Size, size)
 	}
-	return b.explain(err, "write", name)
+	return b.explain(ctx, err, "write", name)
 }
 
 // Read returns the content of an object, but at most the given number of bytes.
@@ -200,5 +209,8 @@ func (b *Bucket) Read(ctx context.Context, name string, most int64) ([]byte, err
 
 // Remove removes an object. It is no error if there is none.
 func (b *Bucket) Remove(ctx context.Context, name string) error {
-	return b.explain(b.client.RemoveObject(ctx, b.at.Bucket, b.key(name), minio.RemoveObjectOptions{}), "remove", name)
+	ctx, cancel := limitStalls(ctx)
+	defer cancel()
+	err := b.client.RemoveObject(ctx, b.at.Bucket, b.key(name), minio.RemoveObjectOptions{})
+	return b.explain(ctx, err, "remove", name)
 }

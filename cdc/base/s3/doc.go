@@ -13,6 +13,9 @@
 // of the network or a busy server are repeated with growing pauses. A read that breaks off
 // continues where it was, and fails if the object was replaced meanwhile.
 //
+// A request also fails, and is repeated a few times, if the server neither takes nor sends a byte for
+// a minute. There is no limit on the duration of a transfer, or on the pauses of its caller.
+//
 // The client library is minio-go. It needs a tenth of the modules of Amazon's own, and it is made
 // for other servers, too. Nothing else imports it.
 //

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -18,7 +19,7 @@ type Error struct {
 	At  Location
 	Why string
 	// Final says that the same request will fail again until somebody changes something: the
-	// bucket's name, the credentials or their permissions.
+	// bucket's name, the credentials, their permissions, or the object's storage class.
 	Final bool
 	Err   error
 }
@@ -26,11 +27,12 @@ type Error struct {
 func (e *Error) Error() string { return fmt.Sprintf("%s %s: %s", e.Do, e.At, e.Why) }
 func (e *Error) Unwrap() error { return e.Err }
 
-// explain puts a failure into words.
-func (b *Bucket) explain(err error, do, name string) error {
+// explain puts a failure into words. ctx is the operation's.
+func (b *Bucket) explain(ctx context.Context, err error, do, name string) error {
 	if err == nil {
 		return nil
 	}
+	err = orSilence(ctx, err)
 	e := &Error{Do: do, At: b.at.Join(name), Why: err.Error(), Err: err}
 	if name == "" {
 		e.At = b.at
@@ -55,6 +57,8 @@ func (b *Bucket) explain(err error, do, name string) error {
 		e.Why, e.Err = "there is no such object", fs.ErrNotExist
 	case minio.PreconditionFailed, "ConditionalRequestConflict":
 		e.Err = fs.ErrExist
+	case "InvalidObjectState":
+		e.Why, e.Final = "the object is in cold storage, such as Glacier: restore it there first", true
 	case minio.NoSuchBucket:
 		e.Why, e.Final = "there is no bucket "+b.at.Bucket, true
 	case minio.AccessDenied, "AllAccessDisabled":

@@ -11,7 +11,7 @@ import (
 )
 
 // Object reads an object. It begins with one request for the whole content, and sends another one
-// after a Seek or if the connection breaks.
+// after a Seek or if the connection breaks or stays silent.
 type Object struct {
 	b        *Bucket
 	ctx      context.Context
@@ -21,7 +21,8 @@ type Object struct {
 	modified time.Time
 	sum      string // the SHA-256, if Upload wrote the object
 	offset   int64
-	body     io.ReadCloser // from offset on; nil if a request is due
+	body     io.ReadCloser      // from offset on; nil if a request is due
+	cancel   context.CancelFunc // ends the request of body
 }
 
 // Open opens an object for reading. ctx is for the reads, too. If there is no object of that name,
@@ -44,11 +45,13 @@ func (o *Object) request() error {
 	if err != nil {
 		return err
 	}
-	body, info, _, err := o.b.client.GetObject(o.ctx, o.b.at.Bucket, o.b.key(o.name), want)
+	ctx, cancel := limitStalls(o.ctx)
+	body, info, _, err := o.b.client.GetObject(ctx, o.b.at.Bucket, o.b.key(o.name), want)
 	if err != nil {
-		return o.b.explain(err, "read", o.name)
+		cancel()
+		return o.b.explain(ctx, err, "read", o.name)
 	}
-	o.body = body
+	o.body, o.cancel = body, cancel
 	if o.etag == "" {
 		o.etag, o.size, o.modified, o.sum = info.ETag, info.Size, info.LastModified, info.UserMetadata[sumHeader]
 	}
@@ -89,7 +92,9 @@ func (o *Object) Read(p []byte) (int, error) {
 		case o.ctx.Err() != nil:
 			return 0, o.ctx.Err()
 		case broken == breaks:
-			return 0, fmt.Errorf("read %s: the connection broke %d times at byte %d: %w", o.b.at.Join(o.name), broken, o.offset, err)
+			// err isn't wrapped: callers would take io.ErrUnexpectedEOF for an object that is cut short.
+			err = fmt.Errorf("the connection broke %d times at byte %d: %v", broken, o.offset, err)
+			return 0, o.b.explain(o.ctx, err, "read", o.name)
 		}
 	}
 }
@@ -115,6 +120,7 @@ func (o *Object) Seek(offset int64, whence int) (int64, error) {
 func (o *Object) drop() {
 	if o.body != nil {
 		o.body.Close() // the rest doesn't matter
+		o.cancel()
 		o.body = nil
 	}
 }

@@ -40,6 +40,7 @@ func transport(secure bool) (*http.Transport, error) {
 	if err != nil {
 		return nil, err
 	}
+	t.ResponseHeaderTimeout = 0 // watchedTransport has the limit
 	if transports.by == nil {
 		transports.by = map[string]*http.Transport{}
 	}

@@ -56,14 +56,14 @@ func (b *Bucket) RemoveParts(ctx context.Context, chosen func(name string) bool)
 	defer cancel()
 	for u := range b.first.ListIncompleteUploads(ctx, b.at.Bucket, b.key(""), false) {
 		if u.Err != nil {
-			return removed, b.explain(u.Err, "list uploads to", "")
+			return removed, b.explain(ctx, u.Err, "list uploads to", "")
 		}
 		name := strings.TrimPrefix(u.Key, b.key(""))
 		if strings.Contains(name, "/") || !chosen(name) {
 			continue
 		}
 		if err := b.first.AbortMultipartUpload(ctx, b.at.Bucket, u.Key, u.UploadID); err != nil {
-			return removed, b.explain(err, "end the upload of", name)
+			return removed, b.explain(ctx, err, "end the upload of", name)
 		}
 		removed++
 	}
