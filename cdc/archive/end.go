@@ -39,3 +39,13 @@ func (r *Reader) lastLine() (l event.Line, err error) {
 	}
 	return l, nil
 }
+
+// EndError is wrapped by the error of Open if an archive has segments, but its end can't be read.
+type EndError struct {
+	// Modified is when the newest segment was written, by the storage's clock.
+	Modified time.Time
+	Err      error
+}
+
+func (e *EndError) Error() string { return e.Err.Error() }
+func (e *EndError) Unwrap() error { return e.Err }

@@ -76,3 +76,9 @@ func corrupt(format string, args ...any) error {
 	return &changefeed.Error{Stage: changefeed.StageLogRead, Code: changefeed.CodeCorrupt, Final: true, What: "archive: " + fmt.Sprintf(format, args...),
 		Action: "run zankv-cdc verify on the archive, and bring the file back from a copy; or begin a new archive"}
 }
+
+// unavailable reports whether an error is one of the S3 server or the way to it, and not of one object.
+func unavailable(err error) bool {
+	e, ok := errors.AsType[*s3.Error](err)
+	return ok && !e.Final && !notExist(err)
+}

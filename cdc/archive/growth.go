@@ -41,13 +41,18 @@ func noteGrowth(ctx context.Context, t *changefeed.Target, d *folder, end *tail)
 		note.Last, err = before.LastEvent()
 	}
 	if err == nil {
-		err = notes.writeJSON(ctx, fmt.Sprintf("%020d.json", note.Start.Index), &note)
+		err = notes.writeJSON(ctx, growthName(note.Start), &note)
 	}
 	return storage(err, "the growth can't be noted in "+d.path)
 }
 
 // Growths returns the growths that the partition's folder has notes of, oldest first.
 func (r *Reader) Growths(ctx context.Context) (all []Growth, err error) {
+	return r.GrowthsAfter(ctx, event.Position{})
+}
+
+// GrowthsAfter is Growths for those that start after a position. It doesn't read the notes of the others.
+func (r *Reader) GrowthsAfter(ctx context.Context, after event.Position) (all []Growth, err error) {
 	notes, err := folderAt(ctx, s3.Join(r.folder.at(), growthsFolder))
 	if err != nil {
 		return nil, unread(err, "the archive can't be opened")
@@ -56,12 +61,24 @@ func (r *Reader) Growths(ctx context.Context) (all []Growth, err error) {
 	if notExist(err) {
 		return nil, nil
 	}
+	passed := growthName(after)
 	for i := 0; i < len(entries) && err == nil; i++ {
-		if name := entries[i].name; len(name) == len("00000000000001000000.json") {
+		if name := entries[i].name; len(name) == len(passed) && name > passed {
 			all = append(all, Growth{})
-			err = notes.readJSON(name, &all[len(all)-1])
+			err = notes.readGrowth(name, &all[len(all)-1])
 		}
 	}
 	slices.SortFunc(all, func(a, b Growth) int { return a.Start.Compare(b.Start) })
 	return all, unread(err, "the notes in "+notes.path+" can't be read")
+}
+
+func growthName(start event.Position) string { return fmt.Sprintf("%020d.json", start.Index) }
+
+func (d *folder) readGrowth(name string, g *Growth) error {
+	err := d.readJSON(name, g)
+	if err == nil && (growthName(g.Start) != name || g.From == 0 || g.To <= g.From) {
+		err = fmt.Errorf("%s is damaged: it has a growth from %d to %d partitions at %s",
+			d.file(name), g.From, g.To, g.Start)
+	}
+	return err
 }

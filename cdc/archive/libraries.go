@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -21,7 +22,8 @@ import (
 //
 // An owner writes a file when it begins, and before each batch that follows a change. So the files have
 // every change up to the stream's end, unless the newest one is blind or of an earlier owner. Readers
-// of earlier releases ignore the folder. Retention leaves it alone.
+// of earlier releases ignore the folder. Retention leaves it alone. Each backup restarts the owner, so
+// the files from before a backup aren't needed to continue it.
 //
 // Definitions of indexes are among the libraries. A file whose changes or sum include one has
 // indexesFormat. An earlier release refuses that, where it would restore them as functions.
@@ -80,13 +82,15 @@ func (d *libraryFiles) list() ([]key, error) {
 	return all, nil
 }
 
+var errNewerRecord = errors.New("needs a newer release")
+
 func (d *libraryFiles) read(k key) (r libraryRecord, err error) {
 	name := libraryFileName(k.epoch, int(k.number))
 	if err := d.readJSON(name, &r); err != nil {
 		return r, err
 	}
 	if r.Format != librariesFormat && r.Format != indexesFormat {
-		return r, fmt.Errorf("%s has format %d, which needs a newer release", d.file(name), r.Format)
+		return r, fmt.Errorf("%s has format %d, which %w", d.file(name), r.Format, errNewerRecord)
 	}
 	return r, nil
 }
@@ -102,6 +106,8 @@ type Libraries struct {
 	// Used says that the backup or the archive shows a library at some time. It is false if earlier
 	// releases wrote the whole archive.
 	Used bool
+	// KnownUntil is the time (ns) up to which the records prove all changes. It is set with an error, too.
+	KnownUntil int64
 }
 
 // LibrariesAt adds the archived changes of libraries to the codes that a backup has, those of its
@@ -109,37 +115,40 @@ type Libraries struct {
 // backup (ns). The result is of the given time (ns) or position. If both are zero, it is of the archive's end.
 func (r *Reader) LibrariesAt(ctx context.Context, codes [][]byte, clock, time int64, position event.Position,
 ) (Libraries, error) {
+	const unreadable = "the archive's function libraries can't be read"
 	d, err := librariesIn(ctx, r.folder.at())
-	var keys []key
+	var records []loadedRecord
 	if err == nil {
-		keys, err = d.list()
+		records, err = d.since(clock)
 	}
 	if err != nil {
-		return Libraries{}, unread(err, "the archive's function libraries can't be listed")
+		return Libraries{KnownUntil: clock}, unread(err, unreadable)
 	}
-	f := libraryFold{codes: map[string][]byte{}, known: clock, time: time, position: position}
-	f.used = len(codes) > 0 && len(keys) > 0
+	f := libraryFold{codes: map[string][]byte{}, known: clock, proved: clock, time: time, position: position}
+	f.used = len(codes) > 0 && len(records) > 0
 	for _, code := range codes {
 		f.codes[library.NameOf(code)] = code
 	}
-	tail := "an earlier release wrote the archive"
-	for _, k := range keys {
-		rec, err := d.read(k)
-		if err != nil {
-			return Libraries{}, unread(err, "the archive's function libraries can't be read")
+	tail := "an earlier release wrote the archive" + orLost
+	for _, rec := range records {
+		if rec.err != nil {
+			return Libraries{KnownUntil: f.proved}, unread(rec.err, unreadable)
 		}
-		if f.add(&rec) {
+		if f.add(&rec.libraryRecord) {
 			return f.result(""), nil
 		}
 		switch tail = ""; {
-		case k.epoch < r.parts[len(r.parts)-1].epoch:
-			tail = "an earlier release wrote the archive's end"
+		case rec.epoch < r.parts[len(r.parts)-1].epoch:
+			tail = "an earlier release wrote the archive's end" + orLost
 		case rec.Blind:
 			tail = "the first partition had no leader of this release when the archive's end was written"
 		}
 	}
 	return f.result(tail), nil
 }
+
+// orLost ends the reasons that look the same as lost records.
+const orLost = ", or files in its " + librariesFolder + " are missing"
 
 // at returns the folder as folderAt takes it.
 func (d *folder) at() string {
@@ -161,6 +170,7 @@ type libraryFold struct {
 	passed  bool
 	used    bool
 	unknown string
+	proved  int64 // known, until there is a reason in unknown
 }
 
 // add applies a record. It reports whether later records are after the moment.
@@ -169,7 +179,7 @@ func (f *libraryFold) add(r *libraryRecord) (done bool) {
 		return false
 	}
 	if r.From > f.known {
-		f.unknown = "the cluster had dropped some of their changes before they were archived"
+		f.unknown = "the cluster had dropped some of their changes before they were archived" + orLost
 	}
 	for _, c := range r.Changes {
 		f.used = true
@@ -188,6 +198,9 @@ func (f *libraryFold) add(r *libraryRecord) (done bool) {
 	if sum := library.SetOf(f.sorted()).Sum(); !bytes.Equal(sum[:], r.Sum) && f.unknown == "" {
 		f.unknown = "an earlier release changed them, or left the indexes out of the backup"
 	}
+	if f.unknown == "" {
+		f.proved = f.known
+	}
 	return f.passed || f.time != 0 && f.known >= f.time
 }
 
@@ -203,7 +216,7 @@ func (f *libraryFold) result(tail string) Libraries {
 	if !f.passed {
 		f.moment = f.sorted()
 	}
-	all := Libraries{Unknown: cmp.Or(f.unknown, tail), Used: f.used || f.unknown != ""}
+	all := Libraries{Unknown: cmp.Or(f.unknown, tail), Used: f.used || f.unknown != "", KnownUntil: f.proved}
 	for _, code := range f.moment {
 		if library.IsIndex(library.NameOf(code)) {
 			all.Indexes = append(all.Indexes, code)

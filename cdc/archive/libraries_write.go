@@ -55,7 +55,8 @@ func (s *Sink) withLibraries(ctx context.Context, t *changefeed.Target, a messag
 	return l, nil
 }
 
-// resume finds out up to which time the folder has the changes.
+// resume finds out up to which time the folder has the changes. If the record that says so is damaged or
+// in cold storage, the next one gets all changes that the cluster still has.
 func (l *libraryAppender) resume(ctx context.Context, place string) (err error) {
 	if l.files, err = librariesIn(ctx, place); err != nil {
 		return err
@@ -67,6 +68,9 @@ func (l *libraryAppender) resume(ctx context.Context, place string) (err error) 
 	for i := len(keys) - 1; i >= 0 && err == nil && l.sum == nil; i-- {
 		var r libraryRecord
 		r, err = l.files.read(keys[i])
+		if err != nil && !unavailable(err) && !errors.Is(err, errNewerRecord) {
+			return nil
+		}
 		l.until, l.sum = r.Until, r.Sum
 	}
 	return err

@@ -29,6 +29,7 @@ type Reader struct {
 	end     event.Position
 	dropped int64
 	damage  error
+	hole    error
 	last    []byte // the last line; nil if there is none
 }
 
@@ -117,9 +118,10 @@ func foldersIn(folder string) (names []string, err error) {
 }
 
 func openIn(d folder) (*Reader, error) {
+	d.readOnly = true
 	r := &Reader{folder: d}
 	path := d.path
-	parts, _, err := r.folder.list()
+	parts, rest, err := r.folder.list()
 	if err == nil && len(parts) == 0 {
 		err = os.ErrNotExist
 	}
@@ -128,10 +130,11 @@ func openIn(d folder) (*Reader, error) {
 	}
 	end, err := r.folder.findTail(parts)
 	if err != nil {
+		err = &EndError{Modified: parts[len(parts)-1].modified, Err: err}
 		return nil, unread(err, "the end of "+path+" can't be read")
 	}
 	r.parts, r.end, r.dropped, r.last = end.parts, end.position, end.dropped, end.line
-	r.damage = end.damage
+	r.damage, r.hole = end.damage, d.holeBefore(&parts[0], rest)
 	return r, nil
 }
 
@@ -209,6 +212,8 @@ func (l *Lines) open() error {
 func (l *Lines) ended(err error) error {
 	p := &l.r.parts[l.next]
 	switch {
+	case unavailable(err):
+		return unread(err, l.at.File+" can't be read")
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		if l.in.offset != p.bytes || err != io.EOF {
 			return corrupt("%s ends after %d bytes, and in a line or before the %d that were written", l.at.File, l.in.offset, p.bytes)

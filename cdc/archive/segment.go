@@ -115,6 +115,11 @@ type part struct {
 // whole. In a folder, another one continues only what was synced.
 func (p *part) synced() bool { return p.inBucket || p.bytes >= 0 }
 
+// cutShort reports whether more was written than a content of this size. Empty segments of a bucket aren't packed.
+func (p *part) cutShort(size int64) bool {
+	return size < p.bytes || size == 0 && p.bytes < 0 && p.inBucket && p.packed
+}
+
 // replaces reports whether a segment counts instead of another one with the same key. If a segment
 // exists in both forms, the packed one is complete, because it got its name only then. In a bucket,
 // a merged segment replaces those that it was made of, and it begins where the first of them began.

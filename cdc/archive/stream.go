@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,6 +43,8 @@ func lacks(what string) error {
 //   - CodeHistory: the archive has another history.
 //   - CodeDefinition: the archive was filtered, or the place is invalid.
 //   - CodeCorrupt: the content was altered.
+//
+// If the place has a chain, damaged or unreadable segments before it don't matter.
 func (r *Reader) Events(ctx context.Context, at changefeed.Place) (changefeed.Stream, error) {
 	begin, err := parsePlace(at)
 	if err != nil {
@@ -110,6 +113,7 @@ type stream struct {
 	lines *Lines
 	where Where
 
+	leadIn   leadIn
 	asm      assembly
 	ready    *changefeed.Item // the next item, if it was read ahead
 	begun    bool             // an event was returned
@@ -129,7 +133,13 @@ func (s *stream) Close() error { return s.lines.Close() }
 // ahead reads the first item, so that Events can report a wrong place at once.
 func (s *stream) ahead(ctx context.Context) error {
 	item, err := s.read(ctx)
-	s.ready = item
+	for s.place.known && s.leadIn.skips(err) {
+		s.asm, s.lastRead = assembly{}, event.Position{}
+		item, err = s.read(ctx)
+	}
+	if s.ready = item; err != nil && ctx.Err() == nil {
+		return cmp.Or(s.leadIn.damage, err)
+	}
 	return err
 }
 
@@ -143,11 +153,15 @@ func (s *stream) Next(ctx context.Context) (*changefeed.Item, error) {
 }
 
 func (s *stream) read(ctx context.Context) (*changefeed.Item, error) {
+	next := s.lines.Next
+	if !s.begun {
+		next = s.lines.nextOrSkip
+	}
 	for n := 0; ; n++ {
 		if n%1024 == 0 && ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		line, where, err := s.lines.Next()
+		line, where, err := next()
 		if err == io.EOF {
 			return nil, s.ended()
 		}
@@ -166,6 +180,7 @@ func (s *stream) read(ctx context.Context) (*changefeed.Item, error) {
 		if item != nil || err != nil {
 			return item, err
 		}
+		s.leadIn.passed(&s.asm.line, &s.place)
 	}
 }
 
@@ -284,7 +299,7 @@ func (s *stream) first(st *event.Stamp) error {
 	if s.begun {
 		return nil
 	}
-	explicit := s.place.from.IsZero() && s.place.since == 0 && (s.place.known || !s.place.after.IsZero())
+	explicit := s.place.since == 0 && (s.place.known || !s.place.after.IsZero())
 	if explicit && st.Prev.Compare(s.place.after) > 0 {
 		return lacks(fmt.Sprintf("%s begins after %s, and lacks the events after %s",
 			s.r.folder.path, st.Prev, s.place.after))

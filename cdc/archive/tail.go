@@ -19,6 +19,9 @@ const unsyncedBytes = 4 << 20
 type folder struct {
 	fs   files
 	path string
+	// readOnly is set for a Reader. Damage in the last but one segment doesn't end its stream, because it
+	// may not need that segment. An owner continues before the damage, and so repairs it from the log.
+	readOnly bool
 }
 
 // file returns the path of a file in the folder.
@@ -74,6 +77,9 @@ func (d *folder) findTail(parts []part) (tail, error) {
 		if found.damaged {
 			t.damage = corrupt("%s is damaged at byte %d: %d bytes at the end of the archive can't be used",
 				d.file(t.parts[i].name()), found.damagedAt, t.dropped)
+		}
+		if p := &t.parts[i]; !found.damaged && p.cutShort(found.size) {
+			t.damage = corrupt("%s is cut short after %d bytes", d.file(p.name()), found.size)
 		}
 		if found.line != nil {
 			t.parts = append(t.parts[:i:i], part{t.parts[i].segment, found.bytes})
@@ -152,6 +158,9 @@ func (d *folder) scanWhole(parts []part, i int) (whole, error) {
 	default:
 		var before whole
 		before, err = d.lastWhole(parts, i-1)
+		if d.readOnly && !unavailable(err) && (err != nil || before.bytes != parts[i-1].bytes) {
+			before, err = whole{}, nil
+		}
 		s.start(before.line)
 	}
 	if err == nil {
