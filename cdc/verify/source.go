@@ -159,7 +159,11 @@ func openArchive(folder string) ([]*archive.Reader, error) {
 const maxDepth = 5
 
 func openAll(folder string, found []archive.Partition) (readers []*archive.Reader, err error) {
-	for _, p := range found {
+	for i, p := range found {
+		if i > 0 && found[i-1].Namespace == p.Namespace && found[i-1].Number+1 != p.Number {
+			return nil, fmt.Errorf("verify: %s has no archive of partition %s-%d: check the others one by one",
+				folder, p.Namespace, p.Number-1)
+		}
 		reader, err := archive.Open(folder, p.Namespace, p.Number, archive.ReadOptions{})
 		if err != nil {
 			return nil, err
@@ -203,6 +207,7 @@ func (r *run) archive(in *archive.Reader) error {
 		line, where, err := lines.Next()
 		if err == io.EOF {
 			r.damagedEnd(in)
+			r.hole(in)
 			return nil
 		}
 		if err != nil {
@@ -230,4 +235,16 @@ func (r *run) damagedEnd(in *archive.Reader) {
 		return
 	}
 	r.last.fail(problem)
+}
+
+// hole records a segment that is missing before the lines that an archive has returned. It doesn't matter if
+// these lines continue the expected start.
+func (r *run) hole(in *archive.Reader) {
+	switch err, p := in.Hole(), r.last; {
+	case err == nil:
+	case p == nil:
+		r.stray(Problem{Promise: event.Reliable, Position: in.Newest(), What: err.Error()})
+	case p.expect.After == nil:
+		p.fail(Problem{Promise: event.Reliable, Position: p.found.After, What: err.Error()})
+	}
 }
