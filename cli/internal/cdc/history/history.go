@@ -57,10 +57,10 @@ type run struct {
 	next    uint32
 	of      event.History
 	found   int
-	damage  error // at the archive's end
+	damage  error // of the archive
 }
 
-// ErrDamaged marks the error of a history that was printed, although its archive ends in damage.
+// ErrDamaged marks the error of a history that was printed, although its archive is damaged.
 var ErrDamaged = errors.New("history: the archive may lack changes")
 
 // Run prints the history to out. A closed out is no error.
@@ -182,6 +182,7 @@ func (r *run) archive(ctx context.Context) error {
 	}
 	lines := in.Lines()
 	defer lines.Close()
+	check := chainCheck{since: r.since(), hole: in.Hole()}
 	var parser event.Parser
 	var l event.Line
 	for n := 0; ; n++ {
@@ -190,7 +191,7 @@ func (r *run) archive(ctx context.Context) error {
 		}
 		text, where, err := lines.Next()
 		if errors.Is(err, io.EOF) {
-			r.reached, r.damage = in.Newest(), in.Damage()
+			r.reached, r.damage = in.Newest(), cmp.Or(check.result(), in.Damage())
 			return nil
 		}
 		if err != nil {
@@ -199,6 +200,7 @@ func (r *run) archive(ctx context.Context) error {
 		if err := parser.Parse(text, &l); err != nil {
 			return fmt.Errorf("archive: %s: %w", where, err)
 		}
+		check.add(&l, parser.Names, where)
 		if err := r.archived(&l, parser.Names); err != nil {
 			return err
 		}
