@@ -177,6 +177,9 @@ func ParseManifest(data []byte, file string) (*Manifest, error) {
 		return nil, &Error{File: file, Err: fmt.Errorf("%w: it has no format", ErrForeign)}
 	case m.Format > indexesFormat:
 		return nil, &Error{File: file, Err: fmt.Errorf("%w %d of the manifest; this program reads %d", ErrVersion, m.Format, indexesFormat)}
+	case m.Format == databasesFormat && len(m.Databases) == 0, m.Format == indexesFormat && len(m.Indexes) == 0:
+		err := fmt.Errorf("%w: it lacks the databases or indexes that format %d stands for", ErrCorrupt, m.Format)
+		return nil, &Error{File: file, Err: err}
 	}
 	return &m, nil
 }

@@ -40,10 +40,13 @@ func printFile(c *cli.Context) error {
 	if err := printRecords(out, in.Reader); err != nil {
 		return err
 	}
-	if err := out.Flush(); !term.Closed(err) {
+	if err := out.Flush(); term.Closed(err) {
+		return nil
+	} else if err != nil {
 		return err
 	}
-	return nil
+	// This comes last, so that an operator can see what is left in a damaged file.
+	return backupdir.CompareFile(c.Args().First())
 }
 
 func printRecords(out *bufio.Writer, r *backupfmt.Reader) error {

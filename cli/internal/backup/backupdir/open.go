@@ -172,7 +172,7 @@ func (b *Backup) has(name string) bool {
 	if err == nil {
 		f.Close()
 	}
-	return err == nil
+	return !errors.Is(err, fs.ErrNotExist) // reading it reports other errors
 }
 
 func readManifest(dir, name string) (*backupfmt.Manifest, error) {
@@ -202,6 +202,9 @@ func readManifest(dir, name string) (*backupfmt.Manifest, error) {
 					"%s names a file in another directory: %q", s3.Join(dir, name), file)
 			}
 		}
+	}
+	if err := checkCounts(m); err != nil {
+		return nil, failure.New(failure.Invalid, "", "%s is damaged: %w", s3.Join(dir, name), err)
 	}
 	if err := checkDatabases(m, s3.Join(dir, name)); err != nil {
 		return nil, err
@@ -256,8 +259,8 @@ type Input struct {
 }
 
 // Open opens a file of the backup for reading.
-func (b *Backup) Open(f *File) (in *Input, err error) {
-	in = &Input{}
+func (b *Backup) Open(f *File) (_ *Input, err error) {
+	in := &Input{}
 	defer func() {
 		if err != nil {
 			in.Close()
@@ -323,15 +326,8 @@ type Content struct {
 // Check reads a file of the backup to its end. It returns an error if the file is damaged. read
 // gets the number of bytes read, now and then.
 func (b *Backup) Check(f *File, read func(bytes int64)) (c Content, err error) {
-	if f.Entry != nil {
-		for _, part := range []struct {
-			name, sum string
-			size      int64
-		}{{f.Name, f.Entry.SHA256, f.Entry.Bytes}, {f.Facts, f.Entry.Facts.SHA256, f.Entry.Facts.Bytes}} {
-			if err := b.checksum(part.name, part.sum, part.size); err != nil {
-				return c, err
-			}
-		}
+	if err := b.checksums(f); err != nil {
+		return c, err
 	}
 	in, err := b.Open(f)
 	if err != nil {

@@ -75,6 +75,9 @@ type writing struct {
 // database writes a database. Redis has one set of libraries, which is that of database 0. Earlier
 // releases stored libraries in other databases, too.
 func (w *writing) database(d backupdir.Database) error {
+	if err := d.CompareChecksums(); err != nil {
+		return err
+	}
 	if d.Number == 0 && d.Manifest != nil {
 		w.libraries = d.Manifest.Libraries
 		for _, code := range w.libraries {
