@@ -129,7 +129,7 @@ type fileSet struct {
 	empty   []int           // the numbers of the databases whose file is empty
 }
 
-func readFiles(path string) (*fileSet, error) {
+func readFiles(ctx context.Context, path string) (*fileSet, error) {
 	s := &fileSet{lines: map[string]file{}}
 	for number := range database.Count {
 		in, err := textfile.Open(pathOf(path, number))
@@ -147,6 +147,9 @@ func readFiles(path string) (*fileSet, error) {
 		if err != nil {
 			return nil, failure.New(failure.Invalid, "name a file that zankv-repair export wrote",
 				"%s: %w", pathOf(path, number), err)
+		}
+		if err := checkChains(ctx, pathOf(path, number)); err != nil {
+			return nil, err
 		}
 	}
 	if len(s.lines) == 0 {
@@ -193,7 +196,7 @@ func (s *fileSet) read(in io.Reader, path string, number int) error {
 // InFiles returns a namespace of a lost cluster from the files that Export has written to path. With
 // rename, the lines may be of a single other namespace, which the survivor has under this name.
 func InFiles(ctx context.Context, path, namespace string, rename bool, survivor *client.Cluster) (*Lost, error) {
-	files, err := readFiles(path)
+	files, err := readFiles(ctx, path)
 	if err != nil {
 		return nil, err
 	}

@@ -166,6 +166,10 @@ func (f *finder) add(line []byte) error {
 // begin checks that the log of a partition begins before what is missing.
 func (f *finder) begin(l *event.Line) error {
 	number := l.Stamp.Partition
+	if l.Kind == event.LineSnapshotBegin { // it stands in for all earlier events
+		f.begun[number] = l.Stamp.Position
+		return f.reachesPlace(number)
+	}
 	if _, ok := f.begun[number]; ok {
 		return nil
 	}
