@@ -71,7 +71,7 @@ func runApply(c *cli.Context) error {
 	}
 	a := &applying{c: c, path: c.Args().First()}
 	defer a.close()
-	counts, further, err := countPlan(a.path)
+	counts, further, err := countPlan(a.path, c.App.ErrWriter)
 	if err == nil {
 		err = a.open(counts[plan.TakeA]+counts[plan.TakeB] == 0)
 	}
@@ -206,7 +206,7 @@ func (a *applying) printLacking() error {
 
 // countPlan reads a whole plan, so that a mistake in it is found before anything is written. It also
 // returns the further databases in which keys are to be written.
-func countPlan(path string) (counts map[plan.Choice]uint64, further []int, err error) {
+func countPlan(path string, warnings io.Writer) (counts map[plan.Choice]uint64, further []int, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, nil, failure.New(failure.NotFound, "", "%w", err)
@@ -217,6 +217,7 @@ func countPlan(path string) (counts map[plan.Choice]uint64, further []int, err e
 	for err == nil {
 		var e *plan.Entry
 		if e, err = r.Next(); err == nil {
+			err = r.Check(e)
 			counts[e.Choice]++
 			if e.Database != 0 && e.Choice != plan.Leave && !slices.Contains(further, e.Database) {
 				further = append(further, e.Database)
@@ -224,6 +225,9 @@ func countPlan(path string) (counts map[plan.Choice]uint64, further []int, err e
 		}
 	}
 	if errors.Is(err, io.EOF) {
+		if r.Unfinished() {
+			fmt.Fprintf(warnings, "warning: %s has no #end: its apply was interrupted, or the file is cut short\n", path)
+		}
 		return counts, further, nil
 	}
 	return nil, nil, failure.New(failure.Invalid, "", "%s: %w", path, err)

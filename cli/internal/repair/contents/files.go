@@ -1,6 +1,7 @@
 package contents
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -92,13 +93,13 @@ func openStored(ctx context.Context, b *backupdir.Backup, changes, namespace str
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	b, err = together(ctx, b, filepath.Join(dir, "together"))
-	if err == nil && changes != "" && b.Manifest != nil {
-		err = intact(changes, b.Manifest)
+	if err == nil && changes != "" {
+		err = b.CompareChecksums() // the backup that is made of it gets new ones
 	}
 	var made pitr.Result
 	if err == nil && changes != "" {
 		made, err = pitr.Make(ctx, pitr.Options{Base: b, Archive: &backupfmt.Archive{URI: changes}, Dir: filepath.Join(dir, "made")})
-		if err == nil {
+		if err = cmp.Or(err, errors.Join(made.Damage...)); err == nil {
 			b, err = backupdir.Open(made.Manifest)
 		}
 	}
@@ -109,18 +110,6 @@ func openStored(ctx context.Context, b *backupdir.Backup, changes, namespace str
 		s.libraries.Unknown = made.LibrariesUnknown
 	}
 	return s, err
-}
-
-// intact returns an error if the end of a partition's archive is damaged. Readers take the damage for
-// the archive's end, so the changes behind it wouldn't be compared.
-func intact(changes string, m *backupfmt.Manifest) error {
-	for _, cut := range m.Cuts {
-		in, err := archive.Open(changes, m.Namespace, cut.Partition, archive.ReadOptions{Cluster: m.Cluster})
-		if err == nil && in.Damage() != nil { // pitr.Make explains other errors
-			return in.Damage()
-		}
-	}
-	return nil
 }
 
 // together returns a backup in which the elements of each key follow each other. Files of the original
@@ -159,7 +148,9 @@ func nothing(changes, namespace string) (*backupdir.Backup, error) {
 			return nil, err
 		}
 		m.Partitions = max(m.Partitions, int(p.Number)+1)
-		m.Cuts = append(m.Cuts, backupfmt.Cut{Partition: p.Number})
+	}
+	for number := range uint32(m.Partitions) { // also those whose directory is lost
+		m.Cuts = append(m.Cuts, backupfmt.Cut{Partition: number})
 	}
 	if m.Partitions == 0 {
 		return nil, nil

@@ -157,7 +157,9 @@ type Reader struct {
 	lines  *bufio.Scanner
 	number int
 
-	libraries []string
+	libraries    []string
+	unterminated bool // the last line had no line feed
+	unfinished   bool
 }
 
 // NewReader reads the first lines of a plan.
@@ -168,6 +170,7 @@ func NewReader(r io.Reader) (*Reader, error) {
 	}
 	p := &Reader{lines: bufio.NewScanner(text)}
 	p.lines.Buffer(nil, maxLine)
+	p.lines.Split(p.splitLines)
 	if !p.scan() || strings.TrimSpace(p.lines.Text()) != first {
 		return nil, errors.Join(p.lines.Err(), fmt.Errorf("it isn't a plan of this version: its first line isn't %q", first))
 	}
