@@ -91,6 +91,9 @@ func verify(c *cli.Context) error {
 	problem = cmp.Or(problem, unread)
 	for _, m := range moments {
 		result.Restorable = append(result.Restorable, span{m.From.UTC(), m.To.UTC(), m.Archive})
+		if m.Warning != "" {
+			fmt.Fprintf(c.App.ErrWriter, "warning: %s: %s\n", m.Archive, m.Warning)
+		}
 	}
 	if damaged := len(all) - len(whole); damaged > 0 {
 		problem = errors.Join(failure.New(failure.Error, "", "%d of %s damaged", damaged, term.Count(len(all), "backup")),

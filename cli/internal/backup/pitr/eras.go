@@ -62,20 +62,13 @@ func withCuts(base *backupfmt.Manifest, partitions int, c backupfmt.Cut) *backup
 
 // isArchived reports whether an archive has something of a partition from after a backup.
 func isArchived(m *backupfmt.Manifest, at *backupfmt.Archive, partition uint32) bool {
-	r, err := Read(at, m.Cluster, m.Namespace, partition)
-	if err != nil {
-		return false
-	}
-	until, _, err := r.End()
+	until, err := endOf(m, at, partition)
 	return err == nil && until.After(m.Started)
 }
 
 // growthsAfter returns the growths that continue a cut's history.
 func growthsAfter(ctx context.Context, r *archive.Reader, c *backupfmt.Cut) ([]archive.Growth, error) {
-	notes, err := r.Growths(ctx)
-	for len(notes) > 0 && notes[0].Start.Compare(c.Position) <= 0 {
-		notes = notes[1:]
-	}
+	notes, err := r.GrowthsAfter(ctx, c.Position)
 	if len(notes) > 0 && notes[0].Ended.Differs(c.History) {
 		return nil, err
 	}
@@ -89,6 +82,12 @@ func (e era) read(at *backupfmt.Archive, partition uint32) (*archive.Reader, err
 		return nil, nil
 	}
 	return r, err
+}
+
+// absent returns the error for a partition that read doesn't find. Lost files look the same as a changefeed
+// that has stopped at the growth.
+func (e era) absent(partition uint32) error {
+	return fmt.Errorf("the archive has nothing of partition %d since %s", partition, e.growth)
 }
 
 // eras returns the eras from a backup up to the one that has the moment.

@@ -28,6 +28,20 @@ func Read(at *backupfmt.Archive, cluster, namespace string, partition uint32) (*
 	return r, err
 }
 
+// endOf returns the time at which a partition's archive ends. If that can't be read, it returns when the
+// archive was last written. So an archive that ended long ago may be damaged, or in cold storage.
+func endOf(m *backupfmt.Manifest, at *backupfmt.Archive, partition uint32) (time.Time, error) {
+	r, err := Read(at, m.Cluster, m.Namespace, partition)
+	if unread, ok := errors.AsType[*archive.EndError](err); ok {
+		return unread.Modified, nil
+	}
+	if err != nil {
+		return time.Time{}, err
+	}
+	until, _, err := r.End()
+	return until, err
+}
+
 // After returns the events behind a cut, up to the next growth. It returns an error if the archive doesn't have all of
 // them, or has another history.
 func After(ctx context.Context, r *archive.Reader, c *backupfmt.Cut) (*Events, error) {
@@ -76,6 +90,10 @@ func (s *Events) Next(ctx context.Context) (*changefeed.Item, error) {
 	if err == nil && item.Event != nil {
 		s.at = item.Stamp.Position
 	}
+	if errors.Is(err, io.EOF) && s.growth != nil {
+		err = failure.New(failure.Compacted, "take a later backup",
+			"%s lacks changes before the namespace grew, up to %s", s.archive.Path(), s.growth.Last)
+	}
 	if errors.Is(err, io.EOF) && !s.begun {
 		err = cmp.Or(s.unchanged(), err)
 	}
@@ -89,12 +107,15 @@ func (s *Events) Next(ctx context.Context) (*changefeed.Item, error) {
 // unchanged returns an error unless an archive without events behind the cut proves that there
 // were none.
 func (s *Events) unchanged() error {
-	_, h, err := s.archive.End()
+	until, h, err := s.archive.End()
 	if h.Differs(s.cut.History) {
 		return failure.New(failure.Mismatch, "name the archive that was written when the backup was made",
 			"its history differs from the backup's: the cluster was rebuilt, or the namespace recreated")
 	}
 	last, failed := s.archive.LastEvent()
+	if until.IsZero() { // only an empty segment is left, and its name tells how far the lost ones went
+		last = s.archive.Newest()
+	}
 	if err = cmp.Or(err, failed); err == nil && last.Compare(s.cut.Position) > 0 {
 		return failure.New(failure.Compacted, "take a later backup",
 			"%s lacks the changes after %s, up to %s", s.archive.Path(), s.cut.Position, last)

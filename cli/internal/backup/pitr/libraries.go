@@ -3,36 +3,76 @@ package pitr
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/zankv/zankv/backupfmt"
+	"github.com/zankv/zankv/cdc/archive"
+	"github.com/zankv/zankv/cli/internal/failure"
 )
 
 // libraries gives the new manifest the libraries of functions and the indexes of the moment. A backup
 // of some tables, types or keys has none.
 func (r *run) libraries(ctx context.Context, next *backupfmt.Manifest) error {
-	if r.Archive == nil || r.Only.some() || !HasLibraries(next) {
+	if r.Only.some() || !followsLibraries(r.Base.Manifest, r.Archive) {
 		return nil
 	}
-	for _, c := range r.Base.Manifest.Cuts {
-		if c.Partition != 0 {
-			continue
-		}
-		in, err := Read(r.Archive, next.Cluster, next.Namespace, 0)
-		if err != nil {
-			return err
-		}
-		var time int64
-		if !r.To.Time.IsZero() {
-			time = r.To.Time.UnixNano()
-		}
-		codes := slices.Concat(next.Libraries, next.Indexes)
-		at, err := in.LibrariesAt(ctx, codes, c.Clock, time, r.To.Positions[0])
-		r.result.LibrariesUsed = at.Used || len(codes) > 0 && r.Base.Manifest.Databases != nil
-		next.Libraries, next.Indexes, r.result.LibrariesUnknown = at.Codes, at.Indexes, at.Unknown
-		return err
-	}
-	return nil
+	at, err := librariesAt(ctx, r.Base.Manifest, r.Archive, &r.To)
+	next.Libraries, next.Indexes = at.Codes, at.Indexes
+	r.result.LibrariesUnknown, r.result.LibrariesUsed = at.Unknown, at.Used
+	return err
 }
+
+// followsLibraries reports whether a restore of a backup needs the libraries in an archive, which may be nil.
+func followsLibraries(base *backupfmt.Manifest, at *backupfmt.Archive) bool {
+	return at != nil && HasLibraries(base) && slices.ContainsFunc(base.Cuts, isFirst)
+}
+
+func isFirst(c backupfmt.Cut) bool { return c.Partition == 0 }
+
+// librariesAt brings the libraries of a backup that followsLibraries to a moment. Used is as
+// Result.LibrariesUsed.
+func librariesAt(ctx context.Context, base *backupfmt.Manifest, at *backupfmt.Archive, to *Moment,
+) (archive.Libraries, error) {
+	in, err := Read(at, base.Cluster, base.Namespace, 0)
+	if err != nil {
+		return archive.Libraries{}, err
+	}
+	var time int64
+	if !to.Time.IsZero() {
+		time = to.Time.UnixNano()
+	}
+	codes, first := slices.Concat(base.Libraries, base.Indexes), base.Cuts[slices.IndexFunc(base.Cuts, isFirst)]
+	all, err := in.LibrariesAt(ctx, codes, first.Clock, time, to.Positions[0])
+	all.Used = all.Used || len(codes) > 0 && base.Databases != nil
+	return all, err
+}
+
+// reachLibraries lowers the time that a backup has reached to the last one whose libraries are known, if
+// restore fails for later ones. If restore only warns, it returns that warning.
+func reachLibraries(ctx context.Context, m *backupfmt.Manifest, reached map[*backupfmt.Manifest]time.Time,
+) (warning string, err error) {
+	if !followsLibraries(m, m.Archive) {
+		return "", nil
+	}
+	all, err := librariesAt(ctx, m, m.Archive, &Moment{})
+	switch {
+	case err != nil:
+	case all.Unknown == "":
+		return "", nil
+	case !all.Used:
+		return UnknownLibraries + all.Unknown, nil
+	default:
+		err = failure.New(failure.Error, "take a new backup", "%s: %s%s", m.Namespace, UnknownLibraries, all.Unknown)
+	}
+	if known := time.Unix(0, all.KnownUntil); known.Before(reached[m]) {
+		reached[m] = known
+	}
+	return "", err
+}
+
+// UnknownLibraries begins the message for Result.LibrariesUnknown.
+const UnknownLibraries = "changes of function libraries since the backup may be missing, " +
+	"and so may those of indexes, because "
 
 // HasLibraries reports whether a backup has all libraries of functions that its namespace had.
 func HasLibraries(m *backupfmt.Manifest) bool {

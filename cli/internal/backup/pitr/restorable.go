@@ -18,6 +18,7 @@ import (
 type Moments struct {
 	From, To time.Time
 	Archive  string // its URI, for people
+	Warning  string // the one that restore gives for some of these moments, or ""
 }
 
 // Restorable reads the archives of some backups and returns the moments that can be restored in all
@@ -27,14 +28,24 @@ func Restorable(ctx context.Context, sets []Set) (all []Moments, problem error) 
 	sets = slices.DeleteFunc(withLater(sets), func(s Set) bool { return s[0].Archive == nil })
 	slices.SortFunc(sets, func(a, b Set) int { return a[0].Started.Compare(b[0].Started) })
 	reached := map[*backupfmt.Manifest]time.Time{}
+	warnings := map[string]string{} // by Moments.Archive
 	var problems []error
 	archived := slices.DeleteFunc(slices.Concat(sets...), func(m *backupfmt.Manifest) bool { return m.Archive == nil })
 	for _, own := range groups(archived, sourceOf) {
-		problems = append(problems, sourceOf(own[0]).reach(ctx, own, reached))
+		problem := sourceOf(own[0]).reach(ctx, own, reached)
+		for _, m := range own {
+			warning, err := reachLibraries(ctx, m, reached)
+			uri := shown(m.Archive.URI)
+			problem, warnings[uri] = cmp.Or(problem, err), cmp.Or(warnings[uri], warning)
+		}
+		problems = append(problems, problem)
 	}
 	problem = errors.Join(problems...)
 	for _, own := range groups(sets, func(s Set) source { return sourceOf(s[0]) }) {
 		all = append(all, moments(own, reached, problem == nil)...)
+	}
+	for i := range all {
+		all[i].Warning = warnings[all[i].Archive]
 	}
 	return all, problem
 }

@@ -124,11 +124,7 @@ func outlasts(ctx context.Context, other *backupdir.Backup, m *backupfmt.Manifes
 // lastMoment returns the latest time that a partition of a backup's archive has reached.
 func lastMoment(m *backupfmt.Manifest) (last time.Time, err error) {
 	for _, c := range m.Cuts {
-		r, err := Read(m.Archive, m.Cluster, m.Namespace, c.Partition)
-		if err != nil {
-			return last, err
-		}
-		until, _, err := r.End()
+		until, err := endOf(m, m.Archive, c.Partition)
 		if err != nil {
 			return last, err
 		}
