@@ -101,7 +101,8 @@ func (all sources) continues(ctx context.Context, made []backupdir.Database) err
 func (all sources) endGaps(ctx context.Context, say func(string)) {
 	for _, s := range all {
 		if err := s.archive.EndGaps(ctx); err != nil {
-			say("warning: the archive's changefeed still reports the gap before this backup: " + term.Plain(err.Error()))
+			say("warning: the archive's changefeed didn't restart, so it may still report an earlier gap, " +
+				"and a restore may need its older records of libraries: " + term.Plain(err.Error()))
 		}
 	}
 }

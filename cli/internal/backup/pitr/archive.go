@@ -108,14 +108,13 @@ func (a *Archive) Noted() *backupfmt.Archive {
 	return &backupfmt.Archive{URI: a.spec.SinkURI, Changefeed: a.spec.ID}
 }
 
-// EndGaps ends the gaps that the changefeed had before the backup began. Call it when the archives of all
-// databases continue a backup of all keys.
+// EndGaps ends the gaps that the changefeed had before the backup began, and restarts it in any case. Call it
+// when the archives of all databases continue a backup of all keys.
 func (a *Archive) EndGaps(ctx context.Context) error {
-	if a == nil || a.newestGap == 0 {
+	if a == nil {
 		return nil
 	}
-	_, err := a.client.Update(ctx, cmp.Or(a.spec.Parent, a.spec.ID), admin.Change{GapsAccepted: a.newestGap})
-	return err
+	return a.restart(ctx, admin.Change{GapsAccepted: a.newestGap})
 }
 
 // follow waits for the changefeed that the nodes keep for this database, as a child of the home's.
