@@ -171,6 +171,9 @@ func (r *run) wants(key []byte) bool {
 // The cut moves to the last event.
 func (r *run) events(ctx context.Context, e era, c *backupfmt.Cut, to *Moment) error {
 	in, err := e.read(r.Archive, c.Partition)
+	if in == nil && err == nil {
+		r.result.Damage = append(r.result.Damage, e.absent(c.Partition))
+	}
 	if in == nil {
 		return err
 	}

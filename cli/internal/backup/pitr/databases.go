@@ -1,14 +1,12 @@
 package pitr
 
 import (
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
-	"github.com/zankv/zankv/cli/internal/failure"
 )
 
 // Set has the manifests of one backup: that of database 0, and then those that it names.
@@ -117,16 +115,15 @@ func Later(
 	return numbers, nil
 }
 
-// archived reports whether a backup's archive has its first partition. An archive that ended before
-// the backup doesn't count: its database was deleted.
+// archived reports whether a backup's archive has one of its first two partitions, so that the loss of
+// one doesn't hide the database. An archive that ended before the backup doesn't count: its database was deleted.
 func archived(m *backupfmt.Manifest) (bool, error) {
-	r, err := Read(m.Archive, m.Cluster, m.Namespace, 0)
-	if f, ok := errors.AsType[*failure.Failure](err); ok && f.Code == failure.NotFound {
+	until, err := endOf(m, m.Archive, 0)
+	if missing(err) && m.Partitions > 1 {
+		until, err = endOf(m, m.Archive, 1)
+	}
+	if missing(err) {
 		return false, nil
 	}
-	if err != nil {
-		return false, err
-	}
-	until, _, err := r.End()
 	return until.IsZero() || until.After(m.Started), err
 }
