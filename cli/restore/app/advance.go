@@ -174,14 +174,12 @@ func lacksOf(r *pitr.Result, say func(string)) (all []string) {
 	for _, damage := range r.Damage {
 		all = append(all, "the restore may lack the latest changes: "+damage.Error())
 	}
-	const unknown = "changes of function libraries since the backup may be missing, " +
-		"and so may those of indexes, because "
 	switch why := r.LibrariesUnknown; {
 	case why == "":
 	case r.LibrariesUsed:
-		all = append(all, unknown+why)
+		all = append(all, pitr.UnknownLibraries+why)
 	default: // what earlier releases have stored must stay restorable with exit code 0
-		say("warning: " + unknown + why)
+		say("warning: " + pitr.UnknownLibraries + why)
 	}
 	return all
 }

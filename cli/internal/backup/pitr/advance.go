@@ -120,6 +120,9 @@ func Make(ctx context.Context, o Options) (Result, error) {
 		r.result.Reached.Positions[r.cuts[i].Partition] = r.cuts[i].Position
 		r.cuts[i].Keys = r.keys[r.cuts[i].Partition]
 	}
+	if r.To.Positions != nil { // a change of libraries may lie between the last event and that position
+		r.result.Reached = r.To
+	}
 	r.result.Manifest, err = r.maker.Finish()
 	return r.result, err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/archive"
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
 
@@ -19,12 +20,26 @@ func (r *run) libraries(ctx context.Context, next *backupfmt.Manifest) error {
 	at, err := librariesAt(ctx, r.Base.Manifest, r.Archive, &r.To)
 	next.Libraries, next.Indexes = at.Codes, at.Indexes
 	r.result.LibrariesUnknown, r.result.LibrariesUsed = at.Unknown, at.Used
+	if r.result.Reached.Libraries, _ = r.To.ofLibraries(); r.To.Latest() {
+		r.result.Reached.Libraries = at.KnownUntil
+	}
 	return err
 }
 
 // followsLibraries reports whether a restore of a backup needs the libraries in an archive, which may be nil.
 func followsLibraries(base *backupfmt.Manifest, at *backupfmt.Archive) bool {
 	return at != nil && HasLibraries(base) && slices.ContainsFunc(base.Cuts, isFirst)
+}
+
+// ofLibraries returns the moment as archive.Reader.LibrariesAt takes it.
+func (m *Moment) ofLibraries() (time int64, position event.Position) {
+	switch {
+	case m.Libraries != 0:
+		return m.Libraries, position
+	case !m.Time.IsZero():
+		return m.Time.UnixNano(), position
+	}
+	return 0, m.Positions[0]
 }
 
 func isFirst(c backupfmt.Cut) bool { return c.Partition == 0 }
@@ -37,12 +52,9 @@ func librariesAt(ctx context.Context, base *backupfmt.Manifest, at *backupfmt.Ar
 	if err != nil {
 		return archive.Libraries{}, err
 	}
-	var time int64
-	if !to.Time.IsZero() {
-		time = to.Time.UnixNano()
-	}
+	time, position := to.ofLibraries()
 	codes, first := slices.Concat(base.Libraries, base.Indexes), base.Cuts[slices.IndexFunc(base.Cuts, isFirst)]
-	all, err := in.LibrariesAt(ctx, codes, first.Clock, time, to.Positions[0])
+	all, err := in.LibrariesAt(ctx, codes, first.Clock, time, position)
 	all.Used = all.Used || len(codes) > 0 && base.Databases != nil
 	return all, err
 }
