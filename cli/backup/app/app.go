@@ -137,10 +137,8 @@ func run(c *cli.Context) error {
 		tables = []string{""}
 	}
 	j := &job{kinds: kinds, server: server}
-	for i, table := range tables {
-		if err := j.backUp(c, table); err != nil {
-			return withTablesLeft(err, tables, i)
-		}
+	if err := j.backUpEach(c, tables); err != nil {
+		return err
 	}
 	if len(tables) > 1 && !j.hasKeys { // they may be the halves of one name with a comma
 		return failure.New(failure.NotFound, program.TablesHint, "none of the tables has a key")
@@ -152,16 +150,6 @@ func run(c *cli.Context) error {
 	return nil
 }
 
-// withTablesLeft names the table that has failed and those after it, if there are several.
-func withTablesLeft(err error, tables []string, failed int) error {
-	if len(tables) == 1 {
-		return err
-	}
-	f := failure.Of(failure.Interrupted(err))
-	f.Message += fmt.Sprintf(" (tables left: %q)", tables[failed:])
-	return f
-}
-
 // job makes the backups of one command line.
 type job struct {
 	kinds  []backupfmt.Type
@@ -169,6 +157,32 @@ type job struct {
 
 	cluster target // as the last backup has found it
 	hasKeys bool   // in any of the backups
+}
+
+// backUpEach goes on after a table that has today's backup already, so that a repeated command reaches the
+// table that was interrupted. It still returns that error, because the backup may be hours old.
+func (j *job) backUpEach(c *cli.Context, tables []string) error {
+	if len(tables) == 1 {
+		return j.backUp(c, tables[0])
+	}
+	var last *failure.Failure
+	var left []string
+	for i, table := range tables {
+		err := j.backUp(c, table)
+		if err == nil {
+			continue
+		}
+		if last = failure.Of(failure.Interrupted(err)); last.Code != failure.Exists {
+			left = append(left, tables[i:]...)
+			break
+		}
+		left = append(left, table)
+	}
+	if last == nil {
+		return nil
+	}
+	last.Message += fmt.Sprintf(" (not backed up by this run: %q)", left)
+	return last
 }
 
 // backUp makes the backup of one table, or of all keys if table is "".

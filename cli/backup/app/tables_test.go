@@ -21,4 +21,9 @@ func TestBackupOfSeveralTables(t *testing.T) {
 	expect(t, with("--table ,"), 2, "names nothing")
 	expect(t, with("--type kv --type set"), 0, "3 keys")
 	expect(t, with("--type set"), 0, "no key matches --type set")
+
+	// A run that ended after its first table is continued.
+	first := with("--table users")
+	expect(t, first, 0)
+	expect(t, append(first, "--table", "orders"), 6, "orders.json: 1 key", `(not backed up by this run: ["users"])`)
 }
