@@ -2,6 +2,7 @@ package manual
 
 import (
 	"cmp"
+	"maps"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -34,29 +35,42 @@ func TestEveryOptionTwice(t *testing.T) {
 		"": {"true", "false"}, "TIME": {"1h", "1d"}, "INTERVAL": {"1h", "1d"}, "BYTES": {"10M", "1.5GiB"},
 	}
 	for _, c := range commands(t) {
-		words := strings.Fields(c.name)
 		_, options, _ := strings.Cut(c.help, "\nOPTIONS:\n")
+		given, placeholders := map[string][]string{}, map[string]string{}
 		for _, o := range head.FindAllStringSubmatch(options, -1) {
-			name, placeholder := o[2], o[4]
-			if name == "help" || name == "version" {
-				continue
-			}
-			values := cmp.Or(samples[placeholder], [2]string{"1", "2"})
-			given := []string{o[1] + "=" + values[0], cmp.Or(o[3], o[1]) + "=" + values[1], "--unknown"}
-			out, err := exec.CommandContext(t.Context(), paths[words[0]], slices.Concat(words[1:], given)...).
-				CombinedOutput()
-			says := func(text string) bool { return strings.Contains(string(out), text) }
-			warned := says("--" + name + " is given 2 times: the last value counts")
-			switch {
-			case err == nil:
-				t.Errorf("%s %s succeeded", c.name, given)
-			case says("--" + name + " is given 2 times, but takes one value"):
-			case !says("not defined: -unknown"):
-				t.Errorf("%s %s: a value is refused: %.200s", c.name, given, out)
-			case warned == slices.Contains(addingUp, name+"="+placeholder):
-				t.Errorf("%s --%s %s: want either a warning or an entry in addingUp: %.200s",
-					c.name, name, placeholder, out)
+			if name := o[2]; name != "help" && name != "version" {
+				values := cmp.Or(samples[o[4]], [2]string{"1", "2"})
+				given[name] = []string{o[1] + "=" + values[0], cmp.Or(o[3], o[1]) + "=" + values[1]}
+				placeholders[name] = o[4]
 			}
 		}
+		words := strings.Fields(c.name)
+		out := parseWithoutRefused(t, paths[words[0]], words[1:], given)
+		for name := range given {
+			warned := strings.Contains(out, "--"+name+" is given 2 times: the last value counts")
+			if warned == slices.Contains(addingUp, name+"="+placeholders[name]) {
+				t.Errorf("%s --%s %s: want either a warning or an entry in addingUp", c.name, name, placeholders[name])
+			}
+		}
+	}
+}
+
+var takesOne = regexp.MustCompile(`--([\w-]+) is given 2 times, but takes one value`)
+
+// parseWithoutRefused removes the options from given that a command refuses to repeat. It returns the command's
+// output for the others.
+func parseWithoutRefused(t *testing.T, path string, words []string, given map[string][]string) string {
+	t.Helper()
+	for {
+		args := slices.Concat(words, slices.Concat(slices.Collect(maps.Values(given))...), []string{"--unknown"})
+		out, err := exec.CommandContext(t.Context(), path, args...).CombinedOutput()
+		if refused := takesOne.FindStringSubmatch(string(out)); refused != nil && given[refused[1]] != nil {
+			delete(given, refused[1])
+			continue
+		}
+		if err == nil || !strings.Contains(string(out), "not defined: -unknown") {
+			t.Fatalf("%s %s: got %v, want only the last option refused: %s", path, args, err, out)
+		}
+		return string(out)
 	}
 }
