@@ -23,8 +23,7 @@ func TestNormalize(t *testing.T) {
 	const refused = " is given 2 times, but takes one value: run the command once for each"
 	for _, c := range [][3]string{
 		{"--table a -table=b,c", "--table=a --table=b,c"},
-		{"--nodes a:1 -lookup b:1,c:1", "--nodes=b:1,c:1,a:1"},
-		{"--nodes kafka://a/t --nodes kafka://a/u", "", "--nodes" + refused},
+		{"--nodes a:1 -lookup b:1,c:1", "--nodes=b:1,c:1", `--nodes is given 2 times: the last value counts ("b:1,c:1")`},
 		{"--type kv --type set", "--type=kv,set"},
 		{"--type kv,set --type set", "--type=kv,set"},
 		{"--type kv --type=", "", "--type is given 2 times, and one of its lists is empty"},

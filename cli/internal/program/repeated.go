@@ -11,7 +11,7 @@ import (
 
 var (
 	// listPlaceholder marks the options that take a list with commas. So the help and the parser agree.
-	listPlaceholder = regexp.MustCompile(`,…|^(ADDRESSES|NAMES|NUMBERS|SECTIONS|TYPES|URLS)$`)
+	listPlaceholder = regexp.MustCompile(`,…|^(NAMES|NUMBERS|SECTIONS|TYPES|URLS)$`)
 	// selectors say which data a command works on. With one value less, it would succeed with a part of its job.
 	selectors = []string{
 		"changefeed-id", "data", "database", "file", "id", "key", "namespace", "node", "only", "partition", "prefix",
@@ -19,8 +19,9 @@ var (
 	}
 	// perPartition finds the values that have a position or a time for single partitions.
 	perPartition = regexp.MustCompile(`^[\w.-]*\d *=`)
-	// pathOrTopic finds the backups and Kafka topics that some options take in place of nodes.
-	pathOrTopic = regexp.MustCompile(`^(kafka|s3|file)://|^[^:]*/|\.(json|db|rdb)$`)
+	// oneCluster marks the addresses of a cluster. They don't add up: a second list may override the first with
+	// another cluster's, and a command must not fall back to the wrong one.
+	oneCluster = regexp.MustCompile(`^(HOST:GRPC|HOST:PORT|ADDRESS)\[,…\]$`)
 )
 
 func (o *givenOption) selects() bool {
@@ -37,18 +38,19 @@ func (o *givenOption) combine() (values []string, warning string, err error) {
 		values = append(slices.DeleteFunc(values, func(v string) bool { return v == value }), value)
 	}
 	name, kind := o.Names()[0], placeholderOf(o.Flag)
-	isList := listPlaceholder.MatchString(kind) && name != "allow" // an override must never widen access
+	// An override must never widen access.
+	isList := listPlaceholder.MatchString(kind) && !oneCluster.MatchString(kind) && name != "allow"
 	switch {
 	case len(values) == 1:
 		return values, "", nil
 	case isList && slices.Contains(values, ""): // it may mean "none", or be a script's unset variable
 		return nil, "", fmt.Errorf("--%s is given %d times, and one of its lists is empty", name, len(o.values))
-	case isList && !slices.ContainsFunc(values, pathOrTopic.MatchString):
+	case isList:
 		return []string{joinLists(kind, values)}, "", nil
 	case slices.Contains([]string{"PLACE", "POSITION", "TIME"}, kind) &&
 		!slices.ContainsFunc(values, func(v string) bool { return !perPartition.MatchString(v) }):
 		return []string{strings.Join(values, ",")}, "", nil
-	case isList || o.selects():
+	case o.selects():
 		return nil, "", fmt.Errorf("--%s is given %d times, but takes one value: run the command once for each",
 			name, len(o.values))
 	}
@@ -64,9 +66,6 @@ func (o *givenOption) combine() (values []string, warning string, err error) {
 func joinLists(kind string, lists []string) string {
 	if slices.Contains(lists, "all") && !strings.Contains(kind, "…") {
 		return "all"
-	}
-	if strings.HasPrefix(kind, "HOST") || strings.HasPrefix(kind, "ADDRESS") {
-		slices.Reverse(lists) // clients begin with the first address, and scripts put their overrides last
 	}
 	var items []string
 	for _, item := range List(lists, false) {

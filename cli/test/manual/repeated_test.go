@@ -14,13 +14,10 @@ import (
 // addingUp has the options that may be repeated without a message, with their placeholders. The commands read
 // each of them as a list.
 var addingUp = strings.Fields(`
-	a=HOST:GRPC[,…] b=HOST:GRPC[,…] cluster-leadership-addresses=ADDRESSES clusters=HOST:GRPC,… database=NUMBERS
-	driver=ADDRESS[,…] drop-field=PATTERN:FIELD etcd=ADDRESSES from=HOST:GRPC[,…] from-nodes=HOST:GRPC[,…]
-	hosts=HOSTS kafka=URI key=PATTERNS leave-out=NAMES mask=PATTERN:FIELD[=TEXT] namespace=NAMES node=ID[,…]
-	nodes=HOST:GRPC[,…] nodes=HOST:PORT[,…] only=SECTIONS only=TABLE op=OPS operators=NAMES origin=IDS
-	other=HOST:GRPC[,…] partition=NUMBERS peer-urls=URLS prefer=RULE reason=REASONS sentinel-peers=HOST:HTTP[,…]
-	source=HOST:GRPC[,…] source=IDS survivor=HOST:GRPC[,…] syncers=HOSTS table=NAMES tags=NAME[=VALUE],…
-	target=HOST:GRPC[,…] to=HOST:GRPC[,…] trust=FILE type=TYPES`)
+	clusters=HOST:GRPC,… database=NUMBERS drop-field=PATTERN:FIELD hosts=HOSTS kafka=URI key=PATTERNS leave-out=NAMES
+	mask=PATTERN:FIELD[=TEXT] namespace=NAMES node=ID[,…] only=SECTIONS only=TABLE op=OPS operators=NAMES origin=IDS
+	partition=NUMBERS peer-urls=URLS prefer=RULE reason=REASONS sentinel-peers=HOST:HTTP[,…] source=IDS syncers=HOSTS
+	table=NAMES tags=NAME[=VALUE],… trust=FILE type=TYPES`)
 
 // TestEveryOptionTwice gives each option of each command two values, the second under its last alias. Sizes and
 // durations have units. An unknown option at the end keeps the command from running.
@@ -48,7 +45,8 @@ func TestEveryOptionTwice(t *testing.T) {
 		out := parseWithoutRefused(t, paths[words[0]], words[1:], given)
 		for name := range given {
 			warned := strings.Contains(out, "--"+name+" is given 2 times: the last value counts")
-			if warned == slices.Contains(addingUp, name+"="+placeholders[name]) {
+			clusters := c.name == "zankv-repair status" && name == "nodes"
+			if warned == (clusters || slices.Contains(addingUp, name+"="+placeholders[name])) {
 				t.Errorf("%s --%s %s: want either a warning or an entry in addingUp", c.name, name, placeholders[name])
 			}
 		}
