@@ -137,7 +137,7 @@ func TestParseURI(t *testing.T) {
 		"file:///x?upload-every=1s": "s3:// only", "s3://bucket?secret=hidden": "AWS_ACCESS_KEY_ID",
 		"kafka:///x": "file:///directory", "file://host/x": "three slashes", "file://x": "three slashes", "file:///": "not the root", "file:x": "three slashes",
 		"file:///x#y": "%23", "file:///{host}/x": "{cluster}", "file:///x?compress=zstd": `unknown option "compress"`, "file:///x?compression=gzip": "none or zstd",
-		"file:///x?segment-bytes=1": "from 4096", "file:///x?segment-bytes=64M": "64MiB", "file:///x?segment-bytes=9999999999TiB": "64MiB", "file:///x?segment-bytes=-1": "64MiB",
+		"file:///x?segment-bytes=1": "from 4096", "file:///x?segment-bytes=64X": "64MiB", "file:///x?segment-bytes=9999999999TiB": "64MiB", "file:///x?segment-bytes=-1": "64MiB",
 		"file:///x?segment-age=1ms": "at least", "file:///x?segment-age=1": "duration", "file:///x?keep-bytes=1MiB": "segment's", "file:///x?keep-age=1h": "segment's",
 		"file:///x?keep-age=-1h": "at least 0s", "file:///x?keep-age=": "duration", "file:///x?compression=zstd&compression=zstd": "2 times", "file:///x?%zz": "invalid", "file:///%zz": "invalid",
 	} {

@@ -82,7 +82,7 @@ func (r *run) lines(in io.Reader, name string) error {
 		line, err := s.next()
 		at.line++
 		switch {
-		case err == io.EOF && len(line) == 0:
+		case err == io.EOF && len(bytes.TrimSpace(line)) == 0:
 			return nil
 		case err == io.EOF:
 			if r.parser.Parse(line, &r.line) == nil {

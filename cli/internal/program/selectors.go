@@ -23,8 +23,11 @@ func TablesFlag() cli.Flag {
 
 // Names returns the names in a cli.StringSliceFlag, each once. Commas separate them, and \, is a comma
 // within a name.
-func Names(c *cli.Context, flag string) (all []string) {
-	for _, name := range List(c.StringSlice(flag), true) {
+func Names(c *cli.Context, flag string) []string { return SplitNames(c.StringSlice(flag)) }
+
+// SplitNames is Names for the values of an option.
+func SplitNames(values []string) (all []string) {
+	for _, name := range List(values, true) {
 		if name = strings.ReplaceAll(name, `\,`, ","); !slices.Contains(all, name) {
 			all = append(all, name)
 		}

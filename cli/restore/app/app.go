@@ -61,7 +61,7 @@ func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 			&cli.StringSliceFlag{Name: "only", KeepSpace: true,
 				Usage: "restore only this `TABLE`; or TABLE:PATTERN, or :PATTERN for keys without a table, in the " +
 					"syntax of KEYS. Repeat it for more"},
-			&cli.StringFlag{Name: "database", Usage: "restore only the databases with these `NUMBERS`, as 0,2"},
+			program.DatabasesFlag(),
 			&cli.BoolFlag{Name: "settings", DisableDefaultText: true,
 				Usage: "also restore the users, settings, scripts and changefeeds of backup --settings; changefeeds " +
 					"come back paused"},
@@ -106,7 +106,7 @@ func run(c *cli.Context) (err error) {
 			j.cluster.Close()
 		}
 	}()
-	if j.numbers, err = numbers(c); err != nil {
+	if j.numbers, err = program.Databases(c); err != nil {
 		return err
 	}
 	if j.only, err = selectors(c); err != nil {

@@ -103,7 +103,7 @@ func selectors(c *cli.Context) (all pitr.Only, err error) {
 	for _, value := range c.StringSlice("only") {
 		words := []string{value}
 		if !strings.Contains(value, ":") && strings.Contains(value, ",") {
-			words = program.List(words, false)
+			words = program.SplitNames(words)
 		}
 		if value == "" || len(words) == 0 {
 			return nil, failure.Misuse(errors.New("--only is empty: name a table or keys, or leave it out"))

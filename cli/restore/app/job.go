@@ -1,10 +1,8 @@
 package app
 
 import (
-	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -56,23 +54,6 @@ type part struct {
 	options  restore.Options
 	counts   restore.Counts
 	existing restore.Existing // in a dry run
-}
-
-// numbers returns the databases in --database.
-func numbers(c *cli.Context) (all []int, err error) {
-	for _, word := range program.List([]string{c.String("database")}, false) {
-		n, err := strconv.Atoi(word)
-		if err != nil || n < 0 || n >= database.Count {
-			err = fmt.Errorf("--database: want numbers from 0 to %d, not %q", database.Count-1, word)
-			return nil, failure.Misuse(err)
-		}
-		all = append(all, n)
-	}
-	if c.IsSet("database") && all == nil {
-		return nil, failure.Misuse(errors.New("--database is empty: name databases as 0,2, or leave it out"))
-	}
-	slices.Sort(all)
-	return slices.Compact(all), nil
 }
 
 func (j *job) wants(number int) bool { return j.numbers == nil || slices.Contains(j.numbers, number) }

@@ -59,7 +59,7 @@ func (k *killing) prepare() {
 	k.do(k.source.db[0], "RPUSH a:list later", "DEL a:s1")
 	k.do(k.source.db[2], "SET a:two 2")
 	k.loadLibrary("archived")
-	time.Sleep(30 * time.Second)
+	k.pass(30 * time.Second)
 	switch k.r.IntN(3) {
 	case 0:
 		k.target = k.source

@@ -111,7 +111,7 @@ func TestSecondRunTakesOver(t *testing.T) {
 				code, _ := s.runOn(s.Context(), s.office, s.restore(b, c.options))
 				ended <- code
 			}()
-			time.Sleep(time.Second)
+			s.pass(time.Second)
 			if s.run(s.restore(b, c.options), c.second); <-ended != c.first {
 				s.Fatalf("%q: want exit %d of the first run", c.options, c.first)
 			}

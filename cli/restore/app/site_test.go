@@ -68,8 +68,11 @@ func (s *site) must(err error) {
 	}
 }
 
+// pass lets time pass on the virtual clock.
+func (s *site) pass(d time.Duration) { time.Sleep(d) }
+
 // archived lets the archives take all writes.
-func (s *site) archived() { time.Sleep(11 * time.Second) }
+func (s *site) archived() { s.pass(11 * time.Second) }
 
 func (s *site) runOn(ctx context.Context, network direct.Dial, line string) (code int, output string) {
 	tools := map[string]func(io.Reader, io.Writer, io.Writer) *cli.App{
@@ -142,7 +145,7 @@ func (s *site) kill(line string, tap func([]byte) int) (killed bool) {
 		}
 		return tapped{c, once}, nil
 	}, line)
-	time.Sleep(time.Second) // the nodes execute what has reached them
+	s.pass(time.Second) // the nodes execute what has reached them
 	mu.Lock()
 	defer mu.Unlock()
 	if killed {
@@ -245,7 +248,7 @@ func (s *site) content(c *server) map[string]string {
 
 // unfinished reports whether the cluster's health shows a restore.
 func (s *site) unfinished(c *server) bool {
-	time.Sleep(11 * time.Second) // the nodes judge their health every 10 seconds
+	s.pass(11 * time.Second) // the nodes judge their health every 10 seconds
 	code, output := s.runOn(s.Context(), s.office, "zankv-cdc doctor --nodes "+c.GRPC)
 	return code != 0 && strings.Contains(output, "hasn't finished, so keys may be missing")
 }
