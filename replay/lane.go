@@ -77,7 +77,7 @@ func (l *lane) more() *laneState {
 
 // open asks the target for the sender's checkpoint. persist explains told.
 func (l *lane) open(ctx context.Context, told func(error)) (*replaypb.OpenResponse, error) {
-	req := &replaypb.OpenRequest{Namespace: l.w.sink.namespace, Partition: l.n, Sender: l.w.sender}
+	req := &replaypb.OpenRequest{Namespace: l.w.sink.namespace, Partition: l.n, Sender: l.w.sender, Growth: l.w.growth}
 	return l.w.sink.client.openCall(ctx, req.Namespace, l.n, told, func(ctx context.Context, rc replaypb.ReplayClient) (*replaypb.OpenResponse, error) {
 		return rc.Open(ctx, req)
 	})

@@ -21,16 +21,23 @@ type samples struct {
 	every uint64 // minimum distance between two samples, in log entries
 	last  sample // the newest one; not yet in list
 	list  [32]sample
+	// event is the last event. Whoever waits for the target waits for that, so thinning must not lose it.
+	event sample
 }
 
 // begin restarts the samples at a position that the target has.
-func (m *samples) begin(at sample) { m.n, m.every, m.last, m.list[0] = 1, 1, at, at }
+func (m *samples) begin(at sample) { m.n, m.every, m.last, m.list[0], m.event = 1, 1, at, at, sample{} }
 
 // chain sets the chain of the first position, which isn't known until the next event names it.
 func (m *samples) chain(c event.Chain) {
 	if m.n == 1 && m.last == m.list[0] && m.last.chain.IsZero() {
 		m.last.chain, m.list[0].chain = c, c
 	}
+}
+
+func (m *samples) addEvent(at sample) {
+	m.add(at)
+	m.event = at
 }
 
 func (m *samples) add(at sample) {
@@ -60,6 +67,9 @@ func (m *samples) at(p event.Position) changefeed.Reached {
 		i := m.n - 1
 		for i > 0 && m.list[i].position.Compare(p) > 0 {
 			i--
+		}
+		if e := m.event.position; e.Compare(m.list[i].position) > 0 && e.Compare(p) <= 0 {
+			m.list[i] = m.event
 		}
 		found = m.list[i]
 		copy(m.list[:], m.list[i:m.n])

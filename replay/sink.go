@@ -190,6 +190,12 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	cut := store.Partitioning{Hash: topo.Hash, Partitions: uint32(len(topo.Partitions))}
 	w := newWriter(s, t, topo.Cluster, splitter{hash: hash, lanes: store.Partitioning{Hash: source, Partitions: t.Partitions}.Sharing(t.Partition, cut)}, source)
 	w.sender.History, w.sender.Born, w.sender.TargetPartitions = uint64(at.History), at.Born, cut.Partitions
+	if source, ok := s.confirm.(GrowingConfirmer); ok {
+		if w.growth, err = source.Growth(ctx, t.Spec.Namespace, t.Partitions); err != nil {
+			w.share.Leave()
+			return nil, unconfirmed(err, t, topo.Cluster)
+		}
+	}
 	if err := to.register(ctx, w.split.lanes.At(0), func() error { return w.openLanes(ctx, told) }); err != nil {
 		w.share.Leave()
 		return nil, err
@@ -199,6 +205,7 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 		return nil, err
 	}
 	t.Meter.Trying.Store(nil)
+	t.Meter.Room.Store(cmp.Or(w.room, anyRoom))
 	if w.resume.InSnapshot {
 		s.log.Info("replay: a full sync follows", "sender", w.id.String(), "target", w.peer, "why", w.why)
 	}

@@ -28,16 +28,18 @@ type Writer struct {
 	target  changefeed.Target
 	peer    string // the target's cluster id
 	sender  *replaypb.Sender
+	growth  *replaypb.Growth // that has made the sender, or nil
 	id      store.SenderID
 	meter   *changefeed.Meter
 	share   *changefeed.Share
 	limit   wait.Rate // the changefeed's bandwidth
 	limited atomic.Int32
 	resume  changefeed.Resume
-	// rangeBytes is the size up to which a range grows. mu guards rangeBytes and why while the
+	// rangeBytes is the size up to which a range grows. mu guards rangeBytes, why and room while the
 	// writer is being opened.
 	rangeBytes int
-	why        string // reason for the full sync, from a target partition
+	why        string           // reason for the full sync, from a target partition
+	room       *changefeed.Room // nil unless a target partition limits a growth
 	// interval is how often a lane without changes gets a new checkpoint while the source is busy.
 	interval time.Duration
 
@@ -135,6 +137,9 @@ func (w *Writer) learn(r *replaypb.OpenResponse) {
 	defer w.mu.Unlock()
 	if most := r.MaxEventBytes; most > 0 && most < uint64(w.rangeBytes) {
 		w.rangeBytes = int(most)
+	}
+	if !r.FollowsGrowths {
+		w.room = oldTarget
 	}
 	if r.NeedsSync && w.why == "" {
 		w.why = cmp.Or(r.Why, "there is no position yet")
@@ -336,8 +341,9 @@ func (w *Writer) checkHistoryLocked(h event.History) bool {
 		return true
 	}
 	w.failLocked(&changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeNeedsSync,
-		What: fmt.Sprintf("%s has another history (%s) than when its position in %s was read (%s): it was rebuilt "+
-			"or restored", w.id, h, w.sink.where(), event.History(w.sender.History))})
+		What: fmt.Sprintf("%s has another history (%s) than when its position in %s was read (%s): it has grown, "+
+			"or was rebuilt or restored",
+			w.id, h, w.sink.where(), event.History(w.sender.History))})
 	return false
 }
 
@@ -392,7 +398,7 @@ func (w *Writer) put(st *event.Stamp, ev *event.Event, names event.Names, big *l
 	w.originsLocked()
 	w.mu.events++
 	w.mu.bytes += need
-	w.mu.marks.add(sample{position: st.Position, chain: st.Chain, time: ev.Time})
+	w.mu.marks.addEvent(sample{position: st.Position, chain: st.Chain, time: ev.Time})
 }
 
 // momentLocked advances the writer's clock to the source's latest answer, once the stream has come

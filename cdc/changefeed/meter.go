@@ -31,4 +31,6 @@ type Meter struct {
 	// Doubt is an *Error that says why the sink is unsuitable for the changefeed, although it
 	// accepts everything; nil if it is suitable.
 	Doubt atomic.Pointer[Error]
+	// Room becomes Progress.Room. Each new pointer costs a save.
+	Room atomic.Pointer[Room]
 }

@@ -73,6 +73,9 @@ type Progress struct {
 
 	// Partitions is the count that the owner has found if it differs from what its process knew, and otherwise 0.
 	Partitions uint32 `json:"partitions,omitempty"`
+	// Room is set by links, except in release 1.2.0. LingerSeconds is Meter.Linger.
+	Room          *Room   `json:"room,omitempty"`
+	LingerSeconds float64 `json:"linger_seconds,omitempty"`
 
 	State   State    `json:"state"`
 	Trouble *Trouble `json:"trouble,omitempty"`

@@ -25,3 +25,12 @@ func (g Growth) String() string {
 
 // Ended reports whether a position belongs to one of the former partitions.
 func (g Growth) Ended(p Position) bool { return !p.IsZero() && p.Index < g.Start.Index }
+
+// End is where the log of a partition ends that a growth has replaced.
+type End struct {
+	History History `json:"history"`
+	// Born is when the history began, in ns. The new partitions keep it.
+	Born int64 `json:"born,string"`
+	// Last is the position of its last event.
+	Last Position `json:"last"`
+}

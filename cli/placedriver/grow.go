@@ -29,6 +29,8 @@ func growCommand() *cli.Command {
 		&cli.BoolFlag{Name: "drop-readers",
 			Usage: "allow the loss of consumer groups on the feed, and of consumers that are no changefeeds"},
 		&cli.BoolFlag{Name: "allow-spanning", Usage: "accept that transactions, scripts or commands will span partitions"},
+		&cli.BoolFlag{Name: "allow-full-sync",
+			Usage: "grow although links are stopped or behind; their targets then get a full sync"},
 		&cli.BoolFlag{Name: "wait", Value: true, Usage: "wait until it has grown, and show progress"})
 }
 
@@ -45,7 +47,7 @@ func growNamespace(c *cli.Context, d *drivers) error {
 		return say(c, answer, "namespace %s: the growth is aborted, and its partitions stay as they are", name)
 	}
 	p := params("namespace", name, "partitions", strconv.Itoa(c.Int("partitions")))
-	for _, flag := range []string{"dry-run", "drop-readers", "allow-spanning"} {
+	for _, flag := range []string{"dry-run", "drop-readers", "allow-spanning", "allow-full-sync"} {
 		p.Set(strings.ReplaceAll(flag, "-", "_"), strconv.FormatBool(c.Bool(flag)))
 	}
 	var r growth.Report

@@ -1,6 +1,8 @@
 package meta
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"time"
@@ -22,6 +24,8 @@ type Growing struct {
 	Began      int64 `json:"Began,omitempty"`
 	// DropReaders allows the loss of consumer groups, and of registered consumers that are no changefeeds.
 	DropReaders bool `json:"DropReaders,omitempty"`
+	// AllowFullSync allows the growth although links are stopped or behind. Their targets then get a full sync.
+	AllowFullSync bool `json:"AllowFullSync,omitempty"`
 	// Attempt numbers the latest attempt to seal the partitions, and only grows. Sealing says that it is under way.
 	// Otherwise it was withdrawn, and will never be committed.
 	Attempt uint64 `json:"Attempt,omitempty"`
@@ -58,6 +62,20 @@ type Growth struct {
 	// MagicCode and MinGID are those of the namespace before.
 	MagicCode int64  `json:"MagicCode"`
 	MinGID    uint64 `json:"MinGID"`
+	// Ends are those of the former partitions, by number. Release 1.2.0 records none, and drops them when it
+	// writes the namespace. A link that needs them then does a full sync.
+	Ends []event.End `json:"Ends,omitempty"`
+}
+
+// FirstHistory returns the history with which a partition began after the growth with an index. Nobody draws it,
+// because the first state is read before any entry.
+func (n *Namespace) FirstHistory(growth, partition int) event.History {
+	magic := n.MagicCode
+	if growth+1 < len(n.Growths) {
+		magic = n.Growths[growth+1].MagicCode
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %d", n.Name, magic, partition))
+	return event.History(binary.LittleEndian.Uint64(sum[:]) | 1<<63)
 }
 
 // LastGrowth returns the growth that has made the namespace, or nil.

@@ -4,7 +4,8 @@ import "github.com/zankv/zankv/cdc/event"
 
 // The steps of POST /growth/NAMESPACE/STEP?attempt=N, in the order in which the placement driver asks for them.
 const (
-	// GrowthFlush writes the copies to disk, so that little is left to write while clients wait.
+	// GrowthFlush writes the copies to disk, so that little is left to write while clients wait. It returns
+	// when the changefeeds have shown that they keep up.
 	GrowthFlush = "flush"
 	// GrowthHold returns when the node's clients wait.
 	GrowthHold = "hold"
@@ -37,6 +38,8 @@ type Copy struct {
 type Obstacle struct {
 	Reason string `json:"reason"`
 	Remedy string `json:"remedy"`
+	// FullSync says that it is none if the order allows a full sync.
+	FullSync bool `json:"full_sync,omitempty"`
 }
 
 // Reader is a changefeed, a link or another holder of positions, and what it will see of a growth.
@@ -51,6 +54,8 @@ type Reader struct {
 type Sealed struct {
 	// Leads says for each replica, by its partition's name, whether it leads.
 	Leads map[string]bool `json:"leads"`
+	// Ends has the end of each replica's log, by its partition's name. Release 1.2.0 names none.
+	Ends map[string]event.End `json:"ends,omitempty"`
 	// Highest has the highest term and the highest index of the replicas.
 	Highest event.Position `json:"highest"`
 	// Created is the time at which the newest changefeed was created, in ns since 1970.

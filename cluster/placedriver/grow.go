@@ -40,6 +40,7 @@ func (l *leader) growNamespace(r *http.Request) (_ any, err error) {
 	}
 	for name, flag := range map[string]*bool{
 		"dry_run": &o.DryRun, "drop_readers": &o.DropReaders, "allow_spanning": &o.AllowSpanning,
+		"allow_full_sync": &o.AllowFullSync,
 	} {
 		if r.Form.Has(name) {
 			if *flag, err = boolParam(r, name); err != nil {

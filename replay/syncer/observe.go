@@ -143,6 +143,13 @@ type FullSync struct {
 	ETASeconds     float64 `json:"eta_seconds"`
 }
 
+// Hurry implements changefeed.HurriedWriter.
+func (w *writer) Hurry() {
+	if h, ok := w.Writer.(changefeed.HurriedWriter); ok {
+		h.Hurry()
+	}
+}
+
 // Wants implements changefeed.StateWriter.
 func (w *writer) Wants() changefeed.Want {
 	if s, ok := w.Writer.(changefeed.StateWriter); ok {

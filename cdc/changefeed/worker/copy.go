@@ -50,6 +50,10 @@ func (a *attempt) retry(err error) error {
 // failed turns a source's error into one that ends or interrupts the attempt.
 func (a *attempt) failed(err error) error {
 	if problem, ok := errors.AsType[*feed.Error](err); ok && a.decides && problem.Kind == feed.Mismatch && problem.History != 0 {
+		if problem.Grown != 0 {
+			return &changefeed.Error{Stage: changefeed.StageLogRead, Code: changefeed.CodeHistory,
+				What: "the namespace has grown", Action: "nothing: the link continues with the new partitions"}
+		}
 		return &changefeed.Error{Stage: changefeed.StageLogRead, Code: changefeed.CodeNeedsSync, What: "the partition was rebuilt or restored meanwhile", Err: err}
 	}
 	a.sourceErr = ended(a.read, a.w.sourceError(err))
@@ -216,7 +220,7 @@ func (a *attempt) bookmark(item *changefeed.Item) error {
 	switch {
 	case finished:
 		return errFinished
-	case item.Sealed && !a.w.spec.IsLink():
+	case item.Sealed:
 		return a.drain()
 	}
 	return nil

@@ -56,7 +56,7 @@ func (w *worker) saveDue(p *changefeed.Progress, now time.Time) bool {
 	case k.savedAt.IsZero(), p.State != k.saved.State, p.Forced != k.saved.Forced, p.Began != k.saved.Began:
 		return true
 	case p.InSnapshot != k.saved.InSnapshot, p.Leftovers != k.saved.Leftovers, p.Store != k.saved.Store,
-		p.Gap != k.saved.Gap:
+		p.Gap != k.saved.Gap, p.Room != k.saved.Room:
 		return true
 	case p.State == changefeed.Warning && (p.Trouble.Code != k.saved.Trouble.Code || p.Trouble.Code == changefeed.CodeRegistry):
 		return true
@@ -182,6 +182,7 @@ func (w *worker) observe(now time.Time) *changefeed.Progress {
 	signs.Trying, signs.TryingFor = w.trying(now)
 	w.measure(now, &l, &head, headAt, &signs)
 	p.Figures = signs.Figures
+	p.Room, p.LingerSeconds = w.meter.Room.Load(), time.Duration(w.meter.Linger.Load()).Seconds()
 	p.State, p.Trouble = Diagnose(&signs)
 	if t := p.Trouble; t != nil && w.spec.Inbound() {
 		t.Action = cmp.Or(inboundActions[t.Code], t.Action)

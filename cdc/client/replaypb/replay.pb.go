@@ -73,7 +73,7 @@ func (x Header_Encoding) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Header_Encoding.Descriptor instead.
 func (Header_Encoding) EnumDescriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{12, 0}
+	return file_replay_proto_rawDescGZIP(), []int{14, 0}
 }
 
 type Problem_Kind int32
@@ -149,7 +149,7 @@ func (x Problem_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Problem_Kind.Descriptor instead.
 func (Problem_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{39, 0}
+	return file_replay_proto_rawDescGZIP(), []int{41, 0}
 }
 
 type Position struct {
@@ -425,8 +425,9 @@ type TopologyResponse struct {
 	NamesDatabases bool              `protobuf:"varint,8,opt,name=names_databases,json=namesDatabases,proto3" json:"names_databases,omitempty"`
 	// The HTTP addresses of the placement drivers, and etcd's client addresses. A node sets them if the
 	// request names no namespace. Releases before 1.1.0 set neither.
-	Drivers       []string `protobuf:"bytes,9,rep,name=drivers,proto3" json:"drivers,omitempty"`
-	Etcd          []string `protobuf:"bytes,10,rep,name=etcd,proto3" json:"etcd,omitempty"`
+	Drivers       []string  `protobuf:"bytes,9,rep,name=drivers,proto3" json:"drivers,omitempty"`
+	Etcd          []string  `protobuf:"bytes,10,rep,name=etcd,proto3" json:"etcd,omitempty"`
+	Growths       []*Growth `protobuf:"bytes,11,rep,name=growths,proto3" json:"growths,omitempty"` // of the requested namespace, oldest first; release 1.2.0 names none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -531,6 +532,159 @@ func (x *TopologyResponse) GetEtcd() []string {
 	return nil
 }
 
+func (x *TopologyResponse) GetGrowths() []*Growth {
+	if x != nil {
+		return x.Growths
+	}
+	return nil
+}
+
+// Growth says that a namespace has multiplied its partitions.
+type Growth struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          uint32                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
+	To            uint32                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
+	Start         *Position              `protobuf:"bytes,3,opt,name=start,proto3" json:"start,omitempty"`                  // of all new partitions; it is above every position of the former ones
+	Time          int64                  `protobuf:"fixed64,4,opt,name=time,proto3" json:"time,omitempty"`                  // ns since 1970
+	Ends          []*End                 `protobuf:"bytes,5,rep,name=ends,proto3" json:"ends,omitempty"`                    // of the former partitions, by number; none if release 1.2.0 took part
+	Histories     []uint64               `protobuf:"fixed64,6,rep,packed,name=histories,proto3" json:"histories,omitempty"` // with which the new partitions began, by number
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Growth) Reset() {
+	*x = Growth{}
+	mi := &file_replay_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Growth) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Growth) ProtoMessage() {}
+
+func (x *Growth) ProtoReflect() protoreflect.Message {
+	mi := &file_replay_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Growth.ProtoReflect.Descriptor instead.
+func (*Growth) Descriptor() ([]byte, []int) {
+	return file_replay_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Growth) GetFrom() uint32 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *Growth) GetTo() uint32 {
+	if x != nil {
+		return x.To
+	}
+	return 0
+}
+
+func (x *Growth) GetStart() *Position {
+	if x != nil {
+		return x.Start
+	}
+	return nil
+}
+
+func (x *Growth) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *Growth) GetEnds() []*End {
+	if x != nil {
+		return x.Ends
+	}
+	return nil
+}
+
+func (x *Growth) GetHistories() []uint64 {
+	if x != nil {
+		return x.Histories
+	}
+	return nil
+}
+
+// End is where the log of a former partition ends.
+type End struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	History       uint64                 `protobuf:"fixed64,1,opt,name=history,proto3" json:"history,omitempty"`
+	Born          int64                  `protobuf:"fixed64,2,opt,name=born,proto3" json:"born,omitempty"`
+	Last          *Position              `protobuf:"bytes,3,opt,name=last,proto3" json:"last,omitempty"` // its last event
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *End) Reset() {
+	*x = End{}
+	mi := &file_replay_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *End) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*End) ProtoMessage() {}
+
+func (x *End) ProtoReflect() protoreflect.Message {
+	mi := &file_replay_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use End.ProtoReflect.Descriptor instead.
+func (*End) Descriptor() ([]byte, []int) {
+	return file_replay_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *End) GetHistory() uint64 {
+	if x != nil {
+		return x.History
+	}
+	return 0
+}
+
+func (x *End) GetBorn() int64 {
+	if x != nil {
+		return x.Born
+	}
+	return 0
+}
+
+func (x *End) GetLast() *Position {
+	if x != nil {
+		return x.Last
+	}
+	return nil
+}
+
 type OpenDatabaseRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -541,7 +695,7 @@ type OpenDatabaseRequest struct {
 
 func (x *OpenDatabaseRequest) Reset() {
 	*x = OpenDatabaseRequest{}
-	mi := &file_replay_proto_msgTypes[5]
+	mi := &file_replay_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -553,7 +707,7 @@ func (x *OpenDatabaseRequest) String() string {
 func (*OpenDatabaseRequest) ProtoMessage() {}
 
 func (x *OpenDatabaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[5]
+	mi := &file_replay_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -566,7 +720,7 @@ func (x *OpenDatabaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenDatabaseRequest.ProtoReflect.Descriptor instead.
 func (*OpenDatabaseRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{5}
+	return file_replay_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *OpenDatabaseRequest) GetNamespace() string {
@@ -591,7 +745,7 @@ type OpenDatabaseResponse struct {
 
 func (x *OpenDatabaseResponse) Reset() {
 	*x = OpenDatabaseResponse{}
-	mi := &file_replay_proto_msgTypes[6]
+	mi := &file_replay_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -603,7 +757,7 @@ func (x *OpenDatabaseResponse) String() string {
 func (*OpenDatabaseResponse) ProtoMessage() {}
 
 func (x *OpenDatabaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[6]
+	mi := &file_replay_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -616,7 +770,7 @@ func (x *OpenDatabaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenDatabaseResponse.ProtoReflect.Descriptor instead.
 func (*OpenDatabaseResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{6}
+	return file_replay_proto_rawDescGZIP(), []int{8}
 }
 
 type Node struct {
@@ -633,7 +787,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_replay_proto_msgTypes[7]
+	mi := &file_replay_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -645,7 +799,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[7]
+	mi := &file_replay_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -658,7 +812,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{7}
+	return file_replay_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Node) GetId() uint64 {
@@ -714,7 +868,7 @@ type Partition struct {
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_replay_proto_msgTypes[8]
+	mi := &file_replay_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -726,7 +880,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[8]
+	mi := &file_replay_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -739,7 +893,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{8}
+	return file_replay_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Partition) GetNumber() uint32 {
@@ -764,17 +918,20 @@ func (x *Partition) GetReplicas() []string {
 }
 
 type OpenRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"` // the target's
-	Partition     uint32                 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	Sender        *Sender                `protobuf:"bytes,3,opt,name=sender,proto3" json:"sender,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"` // the target's
+	Partition uint32                 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	Sender    *Sender                `protobuf:"bytes,3,opt,name=sender,proto3" json:"sender,omitempty"`
+	// The growth that has made the sender's partition. If the target has a former partition up to its end, the
+	// children of that one get a checkpoint at the growth's start.
+	Growth        *Growth `protobuf:"bytes,4,opt,name=growth,proto3" json:"growth,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *OpenRequest) Reset() {
 	*x = OpenRequest{}
-	mi := &file_replay_proto_msgTypes[9]
+	mi := &file_replay_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -786,7 +943,7 @@ func (x *OpenRequest) String() string {
 func (*OpenRequest) ProtoMessage() {}
 
 func (x *OpenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[9]
+	mi := &file_replay_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -799,7 +956,7 @@ func (x *OpenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRequest.ProtoReflect.Descriptor instead.
 func (*OpenRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{9}
+	return file_replay_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *OpenRequest) GetNamespace() string {
@@ -823,6 +980,13 @@ func (x *OpenRequest) GetSender() *Sender {
 	return nil
 }
 
+func (x *OpenRequest) GetGrowth() *Growth {
+	if x != nil {
+		return x.Growth
+	}
+	return nil
+}
+
 // OpenResponse is a partition's checkpoint for a sender.
 type OpenResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -835,18 +999,19 @@ type OpenResponse struct {
 	Why       string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"` // for messages
 	// For a full sync in progress: the position from which the log will continue, and the last key
 	// whose rows have come.
-	Base          *Position `protobuf:"bytes,6,opt,name=base,proto3" json:"base,omitempty"`
-	Through       []byte    `protobuf:"bytes,7,opt,name=through,proto3" json:"through,omitempty"`
-	MaxEventBytes uint64    `protobuf:"varint,8,opt,name=max_event_bytes,json=maxEventBytes,proto3" json:"max_event_bytes,omitempty"`
-	Watermark     int64     `protobuf:"fixed64,9,opt,name=watermark,proto3" json:"watermark,omitempty"`
-	History       uint64    `protobuf:"fixed64,10,opt,name=history,proto3" json:"history,omitempty"` // that reached belongs to
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Base           *Position `protobuf:"bytes,6,opt,name=base,proto3" json:"base,omitempty"`
+	Through        []byte    `protobuf:"bytes,7,opt,name=through,proto3" json:"through,omitempty"`
+	MaxEventBytes  uint64    `protobuf:"varint,8,opt,name=max_event_bytes,json=maxEventBytes,proto3" json:"max_event_bytes,omitempty"`
+	Watermark      int64     `protobuf:"fixed64,9,opt,name=watermark,proto3" json:"watermark,omitempty"`
+	History        uint64    `protobuf:"fixed64,10,opt,name=history,proto3" json:"history,omitempty"`                                    // that reached belongs to
+	FollowsGrowths bool      `protobuf:"varint,11,opt,name=follows_growths,json=followsGrowths,proto3" json:"follows_growths,omitempty"` // the target knows OpenRequest.growth
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *OpenResponse) Reset() {
 	*x = OpenResponse{}
-	mi := &file_replay_proto_msgTypes[10]
+	mi := &file_replay_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -858,7 +1023,7 @@ func (x *OpenResponse) String() string {
 func (*OpenResponse) ProtoMessage() {}
 
 func (x *OpenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[10]
+	mi := &file_replay_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -871,7 +1036,7 @@ func (x *OpenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenResponse.ProtoReflect.Descriptor instead.
 func (*OpenResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{10}
+	return file_replay_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *OpenResponse) GetCluster() string {
@@ -944,6 +1109,13 @@ func (x *OpenResponse) GetHistory() uint64 {
 	return 0
 }
 
+func (x *OpenResponse) GetFollowsGrowths() bool {
+	if x != nil {
+		return x.FollowsGrowths
+	}
+	return false
+}
+
 type ApplyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Only the first part has a header. The data of all parts up to the last is one encoded Range or Chunk.
@@ -956,7 +1128,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_replay_proto_msgTypes[11]
+	mi := &file_replay_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -968,7 +1140,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[11]
+	mi := &file_replay_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -981,7 +1153,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{11}
+	return file_replay_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ApplyRequest) GetHeader() *Header {
@@ -1025,7 +1197,7 @@ type Header struct {
 
 func (x *Header) Reset() {
 	*x = Header{}
-	mi := &file_replay_proto_msgTypes[12]
+	mi := &file_replay_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1037,7 +1209,7 @@ func (x *Header) String() string {
 func (*Header) ProtoMessage() {}
 
 func (x *Header) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[12]
+	mi := &file_replay_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1050,7 +1222,7 @@ func (x *Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Header.ProtoReflect.Descriptor instead.
 func (*Header) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{12}
+	return file_replay_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Header) GetNamespace() string {
@@ -1158,7 +1330,7 @@ type RangeHeader struct {
 
 func (x *RangeHeader) Reset() {
 	*x = RangeHeader{}
-	mi := &file_replay_proto_msgTypes[13]
+	mi := &file_replay_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1170,7 +1342,7 @@ func (x *RangeHeader) String() string {
 func (*RangeHeader) ProtoMessage() {}
 
 func (x *RangeHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[13]
+	mi := &file_replay_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1183,7 +1355,7 @@ func (x *RangeHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeHeader.ProtoReflect.Descriptor instead.
 func (*RangeHeader) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{13}
+	return file_replay_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RangeHeader) GetFrom() *Cursor {
@@ -1230,7 +1402,7 @@ type Origins struct {
 
 func (x *Origins) Reset() {
 	*x = Origins{}
-	mi := &file_replay_proto_msgTypes[14]
+	mi := &file_replay_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1242,7 +1414,7 @@ func (x *Origins) String() string {
 func (*Origins) ProtoMessage() {}
 
 func (x *Origins) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[14]
+	mi := &file_replay_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1255,7 +1427,7 @@ func (x *Origins) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Origins.ProtoReflect.Descriptor instead.
 func (*Origins) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{14}
+	return file_replay_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Origins) GetTime() int64 {
@@ -1293,7 +1465,7 @@ type Origin struct {
 
 func (x *Origin) Reset() {
 	*x = Origin{}
-	mi := &file_replay_proto_msgTypes[15]
+	mi := &file_replay_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1305,7 +1477,7 @@ func (x *Origin) String() string {
 func (*Origin) ProtoMessage() {}
 
 func (x *Origin) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[15]
+	mi := &file_replay_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1318,7 +1490,7 @@ func (x *Origin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Origin.ProtoReflect.Descriptor instead.
 func (*Origin) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{15}
+	return file_replay_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Origin) GetCluster() string {
@@ -1366,7 +1538,7 @@ type ChunkHeader struct {
 
 func (x *ChunkHeader) Reset() {
 	*x = ChunkHeader{}
-	mi := &file_replay_proto_msgTypes[16]
+	mi := &file_replay_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1378,7 +1550,7 @@ func (x *ChunkHeader) String() string {
 func (*ChunkHeader) ProtoMessage() {}
 
 func (x *ChunkHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[16]
+	mi := &file_replay_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1391,7 +1563,7 @@ func (x *ChunkHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChunkHeader.ProtoReflect.Descriptor instead.
 func (*ChunkHeader) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{16}
+	return file_replay_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ChunkHeader) GetBase() *Position {
@@ -1439,7 +1611,7 @@ type Range struct {
 
 func (x *Range) Reset() {
 	*x = Range{}
-	mi := &file_replay_proto_msgTypes[17]
+	mi := &file_replay_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1451,7 +1623,7 @@ func (x *Range) String() string {
 func (*Range) ProtoMessage() {}
 
 func (x *Range) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[17]
+	mi := &file_replay_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1464,7 +1636,7 @@ func (x *Range) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Range.ProtoReflect.Descriptor instead.
 func (*Range) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{17}
+	return file_replay_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Range) GetSlices() []*Slice {
@@ -1487,7 +1659,7 @@ type Slice struct {
 
 func (x *Slice) Reset() {
 	*x = Slice{}
-	mi := &file_replay_proto_msgTypes[18]
+	mi := &file_replay_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1499,7 +1671,7 @@ func (x *Slice) String() string {
 func (*Slice) ProtoMessage() {}
 
 func (x *Slice) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[18]
+	mi := &file_replay_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1512,7 +1684,7 @@ func (x *Slice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slice.ProtoReflect.Descriptor instead.
 func (*Slice) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{18}
+	return file_replay_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Slice) GetTerm() uint64 {
@@ -1554,7 +1726,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_replay_proto_msgTypes[19]
+	mi := &file_replay_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1566,7 +1738,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[19]
+	mi := &file_replay_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1579,7 +1751,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{19}
+	return file_replay_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Chunk) GetEvents() [][]byte {
@@ -1607,7 +1779,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_replay_proto_msgTypes[20]
+	mi := &file_replay_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1619,7 +1791,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[20]
+	mi := &file_replay_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1632,7 +1804,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{20}
+	return file_replay_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ApplyResponse) GetReached() *Cursor {
@@ -1712,7 +1884,7 @@ type BeginRequest struct {
 
 func (x *BeginRequest) Reset() {
 	*x = BeginRequest{}
-	mi := &file_replay_proto_msgTypes[21]
+	mi := &file_replay_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1724,7 +1896,7 @@ func (x *BeginRequest) String() string {
 func (*BeginRequest) ProtoMessage() {}
 
 func (x *BeginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[21]
+	mi := &file_replay_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1737,7 +1909,7 @@ func (x *BeginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginRequest.ProtoReflect.Descriptor instead.
 func (*BeginRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{21}
+	return file_replay_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *BeginRequest) GetNamespace() string {
@@ -1808,7 +1980,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_replay_proto_msgTypes[22]
+	mi := &file_replay_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1820,7 +1992,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[22]
+	mi := &file_replay_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1833,7 +2005,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{22}
+	return file_replay_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Gap) GetAfter() int64 {
@@ -1863,7 +2035,7 @@ type AdoptRequest struct {
 
 func (x *AdoptRequest) Reset() {
 	*x = AdoptRequest{}
-	mi := &file_replay_proto_msgTypes[23]
+	mi := &file_replay_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1875,7 +2047,7 @@ func (x *AdoptRequest) String() string {
 func (*AdoptRequest) ProtoMessage() {}
 
 func (x *AdoptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[23]
+	mi := &file_replay_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1888,7 +2060,7 @@ func (x *AdoptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptRequest.ProtoReflect.Descriptor instead.
 func (*AdoptRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{23}
+	return file_replay_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AdoptRequest) GetNamespace() string {
@@ -1937,7 +2109,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_replay_proto_msgTypes[24]
+	mi := &file_replay_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1949,7 +2121,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[24]
+	mi := &file_replay_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1962,7 +2134,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{24}
+	return file_replay_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ForgetRequest) GetNamespace() string {
@@ -1994,7 +2166,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_replay_proto_msgTypes[25]
+	mi := &file_replay_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2006,7 +2178,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[25]
+	mi := &file_replay_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2019,7 +2191,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{25}
+	return file_replay_proto_rawDescGZIP(), []int{27}
 }
 
 type ConfirmRequest struct {
@@ -2035,7 +2207,7 @@ type ConfirmRequest struct {
 
 func (x *ConfirmRequest) Reset() {
 	*x = ConfirmRequest{}
-	mi := &file_replay_proto_msgTypes[26]
+	mi := &file_replay_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2047,7 +2219,7 @@ func (x *ConfirmRequest) String() string {
 func (*ConfirmRequest) ProtoMessage() {}
 
 func (x *ConfirmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[26]
+	mi := &file_replay_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2060,7 +2232,7 @@ func (x *ConfirmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{26}
+	return file_replay_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ConfirmRequest) GetNamespace() string {
@@ -2115,7 +2287,7 @@ type ConfirmResponse struct {
 
 func (x *ConfirmResponse) Reset() {
 	*x = ConfirmResponse{}
-	mi := &file_replay_proto_msgTypes[27]
+	mi := &file_replay_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2127,7 +2299,7 @@ func (x *ConfirmResponse) String() string {
 func (*ConfirmResponse) ProtoMessage() {}
 
 func (x *ConfirmResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[27]
+	mi := &file_replay_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2140,7 +2312,7 @@ func (x *ConfirmResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{27}
+	return file_replay_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ConfirmResponse) GetSince() *Position {
@@ -2202,7 +2374,7 @@ type PlacesRequest struct {
 
 func (x *PlacesRequest) Reset() {
 	*x = PlacesRequest{}
-	mi := &file_replay_proto_msgTypes[28]
+	mi := &file_replay_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2214,7 +2386,7 @@ func (x *PlacesRequest) String() string {
 func (*PlacesRequest) ProtoMessage() {}
 
 func (x *PlacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[28]
+	mi := &file_replay_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2227,7 +2399,7 @@ func (x *PlacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacesRequest.ProtoReflect.Descriptor instead.
 func (*PlacesRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{28}
+	return file_replay_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PlacesRequest) GetNamespace() string {
@@ -2268,7 +2440,7 @@ type PlacesResponse struct {
 
 func (x *PlacesResponse) Reset() {
 	*x = PlacesResponse{}
-	mi := &file_replay_proto_msgTypes[29]
+	mi := &file_replay_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2280,7 +2452,7 @@ func (x *PlacesResponse) String() string {
 func (*PlacesResponse) ProtoMessage() {}
 
 func (x *PlacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[29]
+	mi := &file_replay_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2293,7 +2465,7 @@ func (x *PlacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacesResponse.ProtoReflect.Descriptor instead.
 func (*PlacesResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{29}
+	return file_replay_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *PlacesResponse) GetCluster() string {
@@ -2424,7 +2596,7 @@ type SenderPlace struct {
 
 func (x *SenderPlace) Reset() {
 	*x = SenderPlace{}
-	mi := &file_replay_proto_msgTypes[30]
+	mi := &file_replay_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2436,7 +2608,7 @@ func (x *SenderPlace) String() string {
 func (*SenderPlace) ProtoMessage() {}
 
 func (x *SenderPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[30]
+	mi := &file_replay_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2449,7 +2621,7 @@ func (x *SenderPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SenderPlace.ProtoReflect.Descriptor instead.
 func (*SenderPlace) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{30}
+	return file_replay_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SenderPlace) GetSender() *Sender {
@@ -2522,7 +2694,7 @@ type Missing struct {
 
 func (x *Missing) Reset() {
 	*x = Missing{}
-	mi := &file_replay_proto_msgTypes[31]
+	mi := &file_replay_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2534,7 +2706,7 @@ func (x *Missing) String() string {
 func (*Missing) ProtoMessage() {}
 
 func (x *Missing) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[31]
+	mi := &file_replay_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2547,7 +2719,7 @@ func (x *Missing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Missing.ProtoReflect.Descriptor instead.
 func (*Missing) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{31}
+	return file_replay_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Missing) GetCluster() string {
@@ -2581,7 +2753,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_replay_proto_msgTypes[32]
+	mi := &file_replay_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2593,7 +2765,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[32]
+	mi := &file_replay_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2606,7 +2778,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{32}
+	return file_replay_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Peer) GetCluster() string {
@@ -2639,7 +2811,7 @@ type Filter struct {
 
 func (x *Filter) Reset() {
 	*x = Filter{}
-	mi := &file_replay_proto_msgTypes[33]
+	mi := &file_replay_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2651,7 +2823,7 @@ func (x *Filter) String() string {
 func (*Filter) ProtoMessage() {}
 
 func (x *Filter) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[33]
+	mi := &file_replay_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2664,7 +2836,7 @@ func (x *Filter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Filter.ProtoReflect.Descriptor instead.
 func (*Filter) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{33}
+	return file_replay_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Filter) GetTables() []string {
@@ -2736,7 +2908,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_replay_proto_msgTypes[34]
+	mi := &file_replay_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2748,7 +2920,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[34]
+	mi := &file_replay_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2761,7 +2933,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{34}
+	return file_replay_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ListRequest) GetNamespace() string {
@@ -2808,7 +2980,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_replay_proto_msgTypes[35]
+	mi := &file_replay_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2820,7 +2992,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[35]
+	mi := &file_replay_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2833,7 +3005,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{35}
+	return file_replay_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ListResponse) GetRows() []*Row {
@@ -2854,7 +3026,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_replay_proto_msgTypes[36]
+	mi := &file_replay_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2866,7 +3038,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[36]
+	mi := &file_replay_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2879,7 +3051,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{36}
+	return file_replay_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Row) GetId() []byte {
@@ -2908,7 +3080,7 @@ type PurgeRequest struct {
 
 func (x *PurgeRequest) Reset() {
 	*x = PurgeRequest{}
-	mi := &file_replay_proto_msgTypes[37]
+	mi := &file_replay_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2920,7 +3092,7 @@ func (x *PurgeRequest) String() string {
 func (*PurgeRequest) ProtoMessage() {}
 
 func (x *PurgeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[37]
+	mi := &file_replay_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2933,7 +3105,7 @@ func (x *PurgeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeRequest.ProtoReflect.Descriptor instead.
 func (*PurgeRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{37}
+	return file_replay_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *PurgeRequest) GetNamespace() string {
@@ -2973,7 +3145,7 @@ type PurgeResponse struct {
 
 func (x *PurgeResponse) Reset() {
 	*x = PurgeResponse{}
-	mi := &file_replay_proto_msgTypes[38]
+	mi := &file_replay_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2985,7 +3157,7 @@ func (x *PurgeResponse) String() string {
 func (*PurgeResponse) ProtoMessage() {}
 
 func (x *PurgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[38]
+	mi := &file_replay_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2998,7 +3170,7 @@ func (x *PurgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeResponse.ProtoReflect.Descriptor instead.
 func (*PurgeResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{38}
+	return file_replay_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PurgeResponse) GetRemoved() uint64 {
@@ -3021,7 +3193,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_replay_proto_msgTypes[39]
+	mi := &file_replay_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3033,7 +3205,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[39]
+	mi := &file_replay_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3046,7 +3218,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{39}
+	return file_replay_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Problem) GetKind() Problem_Kind {
@@ -3100,7 +3272,7 @@ const file_replay_proto_rawDesc = "" +
 	"\x04born\x18\a \x01(\x10R\x04born\x12+\n" +
 	"\x11target_partitions\x18\b \x01(\rR\x10targetPartitions\"/\n" +
 	"\x0fTopologyRequest\x12\x1c\n" +
-	"\tnamespace\x18\x01 \x01(\tR\tnamespace\"\xd7\x03\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\"\x8a\x04\n" +
 	"\x10TopologyResponse\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12+\n" +
 	"\x05nodes\x18\x02 \x03(\v2\x15.zankv.replay.v1.NodeR\x05nodes\x12\x1e\n" +
@@ -3116,10 +3288,22 @@ const file_replay_proto_rawDesc = "" +
 	"\x0fnames_databases\x18\b \x01(\bR\x0enamesDatabases\x12\x18\n" +
 	"\adrivers\x18\t \x03(\tR\adrivers\x12\x12\n" +
 	"\x04etcd\x18\n" +
-	" \x03(\tR\x04etcd\x1a<\n" +
+	" \x03(\tR\x04etcd\x121\n" +
+	"\agrowths\x18\v \x03(\v2\x17.zankv.replay.v1.GrowthR\agrowths\x1a<\n" +
 	"\x0eDatabasesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"K\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xb9\x01\n" +
+	"\x06Growth\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\rR\x04from\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\rR\x02to\x12/\n" +
+	"\x05start\x18\x03 \x01(\v2\x19.zankv.replay.v1.PositionR\x05start\x12\x12\n" +
+	"\x04time\x18\x04 \x01(\x10R\x04time\x12(\n" +
+	"\x04ends\x18\x05 \x03(\v2\x14.zankv.replay.v1.EndR\x04ends\x12\x1c\n" +
+	"\thistories\x18\x06 \x03(\x06R\thistories\"b\n" +
+	"\x03End\x12\x18\n" +
+	"\ahistory\x18\x01 \x01(\x06R\ahistory\x12\x12\n" +
+	"\x04born\x18\x02 \x01(\x10R\x04born\x12-\n" +
+	"\x04last\x18\x03 \x01(\v2\x19.zankv.replay.v1.PositionR\x04last\"K\n" +
 	"\x13OpenDatabaseRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\"\x16\n" +
@@ -3137,11 +3321,12 @@ const file_replay_proto_rawDesc = "" +
 	"\tPartition\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x1a\n" +
-	"\breplicas\x18\x03 \x03(\tR\breplicas\"z\n" +
+	"\breplicas\x18\x03 \x03(\tR\breplicas\"\xab\x01\n" +
 	"\vOpenRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12/\n" +
-	"\x06sender\x18\x03 \x01(\v2\x17.zankv.replay.v1.SenderR\x06sender\"\xc9\x02\n" +
+	"\x06sender\x18\x03 \x01(\v2\x17.zankv.replay.v1.SenderR\x06sender\x12/\n" +
+	"\x06growth\x18\x04 \x01(\v2\x17.zankv.replay.v1.GrowthR\x06growth\"\xf2\x02\n" +
 	"\fOpenResponse\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x121\n" +
 	"\areached\x18\x02 \x01(\v2\x17.zankv.replay.v1.CursorR\areached\x12\x12\n" +
@@ -3154,7 +3339,8 @@ const file_replay_proto_rawDesc = "" +
 	"\x0fmax_event_bytes\x18\b \x01(\x04R\rmaxEventBytes\x12\x1c\n" +
 	"\twatermark\x18\t \x01(\x10R\twatermark\x12\x18\n" +
 	"\ahistory\x18\n" +
-	" \x01(\x06R\ahistory\"g\n" +
+	" \x01(\x06R\ahistory\x12'\n" +
+	"\x0ffollows_growths\x18\v \x01(\bR\x0efollowsGrowths\"g\n" +
 	"\fApplyRequest\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.zankv.replay.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x12\n" +
@@ -3378,7 +3564,7 @@ func file_replay_proto_rawDescGZIP() []byte {
 }
 
 var file_replay_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_replay_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_replay_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
 var file_replay_proto_goTypes = []any{
 	(Header_Encoding)(0),         // 0: zankv.replay.v1.Header.Encoding
 	(Problem_Kind)(0),            // 1: zankv.replay.v1.Problem.Kind
@@ -3387,125 +3573,132 @@ var file_replay_proto_goTypes = []any{
 	(*Sender)(nil),               // 4: zankv.replay.v1.Sender
 	(*TopologyRequest)(nil),      // 5: zankv.replay.v1.TopologyRequest
 	(*TopologyResponse)(nil),     // 6: zankv.replay.v1.TopologyResponse
-	(*OpenDatabaseRequest)(nil),  // 7: zankv.replay.v1.OpenDatabaseRequest
-	(*OpenDatabaseResponse)(nil), // 8: zankv.replay.v1.OpenDatabaseResponse
-	(*Node)(nil),                 // 9: zankv.replay.v1.Node
-	(*Partition)(nil),            // 10: zankv.replay.v1.Partition
-	(*OpenRequest)(nil),          // 11: zankv.replay.v1.OpenRequest
-	(*OpenResponse)(nil),         // 12: zankv.replay.v1.OpenResponse
-	(*ApplyRequest)(nil),         // 13: zankv.replay.v1.ApplyRequest
-	(*Header)(nil),               // 14: zankv.replay.v1.Header
-	(*RangeHeader)(nil),          // 15: zankv.replay.v1.RangeHeader
-	(*Origins)(nil),              // 16: zankv.replay.v1.Origins
-	(*Origin)(nil),               // 17: zankv.replay.v1.Origin
-	(*ChunkHeader)(nil),          // 18: zankv.replay.v1.ChunkHeader
-	(*Range)(nil),                // 19: zankv.replay.v1.Range
-	(*Slice)(nil),                // 20: zankv.replay.v1.Slice
-	(*Chunk)(nil),                // 21: zankv.replay.v1.Chunk
-	(*ApplyResponse)(nil),        // 22: zankv.replay.v1.ApplyResponse
-	(*BeginRequest)(nil),         // 23: zankv.replay.v1.BeginRequest
-	(*Gap)(nil),                  // 24: zankv.replay.v1.Gap
-	(*AdoptRequest)(nil),         // 25: zankv.replay.v1.AdoptRequest
-	(*ForgetRequest)(nil),        // 26: zankv.replay.v1.ForgetRequest
-	(*ForgetResponse)(nil),       // 27: zankv.replay.v1.ForgetResponse
-	(*ConfirmRequest)(nil),       // 28: zankv.replay.v1.ConfirmRequest
-	(*ConfirmResponse)(nil),      // 29: zankv.replay.v1.ConfirmResponse
-	(*PlacesRequest)(nil),        // 30: zankv.replay.v1.PlacesRequest
-	(*PlacesResponse)(nil),       // 31: zankv.replay.v1.PlacesResponse
-	(*SenderPlace)(nil),          // 32: zankv.replay.v1.SenderPlace
-	(*Missing)(nil),              // 33: zankv.replay.v1.Missing
-	(*Peer)(nil),                 // 34: zankv.replay.v1.Peer
-	(*Filter)(nil),               // 35: zankv.replay.v1.Filter
-	(*ListRequest)(nil),          // 36: zankv.replay.v1.ListRequest
-	(*ListResponse)(nil),         // 37: zankv.replay.v1.ListResponse
-	(*Row)(nil),                  // 38: zankv.replay.v1.Row
-	(*PurgeRequest)(nil),         // 39: zankv.replay.v1.PurgeRequest
-	(*PurgeResponse)(nil),        // 40: zankv.replay.v1.PurgeResponse
-	(*Problem)(nil),              // 41: zankv.replay.v1.Problem
-	nil,                          // 42: zankv.replay.v1.TopologyResponse.DatabasesEntry
-	nil,                          // 43: zankv.replay.v1.Node.NamespacePortsEntry
-	nil,                          // 44: zankv.replay.v1.BeginRequest.HorizonsEntry
-	nil,                          // 45: zankv.replay.v1.BeginRequest.GapsEntry
-	nil,                          // 46: zankv.replay.v1.PlacesResponse.OutcomesEntry
+	(*Growth)(nil),               // 7: zankv.replay.v1.Growth
+	(*End)(nil),                  // 8: zankv.replay.v1.End
+	(*OpenDatabaseRequest)(nil),  // 9: zankv.replay.v1.OpenDatabaseRequest
+	(*OpenDatabaseResponse)(nil), // 10: zankv.replay.v1.OpenDatabaseResponse
+	(*Node)(nil),                 // 11: zankv.replay.v1.Node
+	(*Partition)(nil),            // 12: zankv.replay.v1.Partition
+	(*OpenRequest)(nil),          // 13: zankv.replay.v1.OpenRequest
+	(*OpenResponse)(nil),         // 14: zankv.replay.v1.OpenResponse
+	(*ApplyRequest)(nil),         // 15: zankv.replay.v1.ApplyRequest
+	(*Header)(nil),               // 16: zankv.replay.v1.Header
+	(*RangeHeader)(nil),          // 17: zankv.replay.v1.RangeHeader
+	(*Origins)(nil),              // 18: zankv.replay.v1.Origins
+	(*Origin)(nil),               // 19: zankv.replay.v1.Origin
+	(*ChunkHeader)(nil),          // 20: zankv.replay.v1.ChunkHeader
+	(*Range)(nil),                // 21: zankv.replay.v1.Range
+	(*Slice)(nil),                // 22: zankv.replay.v1.Slice
+	(*Chunk)(nil),                // 23: zankv.replay.v1.Chunk
+	(*ApplyResponse)(nil),        // 24: zankv.replay.v1.ApplyResponse
+	(*BeginRequest)(nil),         // 25: zankv.replay.v1.BeginRequest
+	(*Gap)(nil),                  // 26: zankv.replay.v1.Gap
+	(*AdoptRequest)(nil),         // 27: zankv.replay.v1.AdoptRequest
+	(*ForgetRequest)(nil),        // 28: zankv.replay.v1.ForgetRequest
+	(*ForgetResponse)(nil),       // 29: zankv.replay.v1.ForgetResponse
+	(*ConfirmRequest)(nil),       // 30: zankv.replay.v1.ConfirmRequest
+	(*ConfirmResponse)(nil),      // 31: zankv.replay.v1.ConfirmResponse
+	(*PlacesRequest)(nil),        // 32: zankv.replay.v1.PlacesRequest
+	(*PlacesResponse)(nil),       // 33: zankv.replay.v1.PlacesResponse
+	(*SenderPlace)(nil),          // 34: zankv.replay.v1.SenderPlace
+	(*Missing)(nil),              // 35: zankv.replay.v1.Missing
+	(*Peer)(nil),                 // 36: zankv.replay.v1.Peer
+	(*Filter)(nil),               // 37: zankv.replay.v1.Filter
+	(*ListRequest)(nil),          // 38: zankv.replay.v1.ListRequest
+	(*ListResponse)(nil),         // 39: zankv.replay.v1.ListResponse
+	(*Row)(nil),                  // 40: zankv.replay.v1.Row
+	(*PurgeRequest)(nil),         // 41: zankv.replay.v1.PurgeRequest
+	(*PurgeResponse)(nil),        // 42: zankv.replay.v1.PurgeResponse
+	(*Problem)(nil),              // 43: zankv.replay.v1.Problem
+	nil,                          // 44: zankv.replay.v1.TopologyResponse.DatabasesEntry
+	nil,                          // 45: zankv.replay.v1.Node.NamespacePortsEntry
+	nil,                          // 46: zankv.replay.v1.BeginRequest.HorizonsEntry
+	nil,                          // 47: zankv.replay.v1.BeginRequest.GapsEntry
+	nil,                          // 48: zankv.replay.v1.PlacesResponse.OutcomesEntry
 }
 var file_replay_proto_depIdxs = []int32{
 	2,  // 0: zankv.replay.v1.Cursor.position:type_name -> zankv.replay.v1.Position
-	9,  // 1: zankv.replay.v1.TopologyResponse.nodes:type_name -> zankv.replay.v1.Node
-	10, // 2: zankv.replay.v1.TopologyResponse.partitions:type_name -> zankv.replay.v1.Partition
-	42, // 3: zankv.replay.v1.TopologyResponse.databases:type_name -> zankv.replay.v1.TopologyResponse.DatabasesEntry
-	43, // 4: zankv.replay.v1.Node.namespace_ports:type_name -> zankv.replay.v1.Node.NamespacePortsEntry
-	4,  // 5: zankv.replay.v1.OpenRequest.sender:type_name -> zankv.replay.v1.Sender
-	3,  // 6: zankv.replay.v1.OpenResponse.reached:type_name -> zankv.replay.v1.Cursor
-	2,  // 7: zankv.replay.v1.OpenResponse.base:type_name -> zankv.replay.v1.Position
-	14, // 8: zankv.replay.v1.ApplyRequest.header:type_name -> zankv.replay.v1.Header
-	4,  // 9: zankv.replay.v1.Header.sender:type_name -> zankv.replay.v1.Sender
-	15, // 10: zankv.replay.v1.Header.range:type_name -> zankv.replay.v1.RangeHeader
-	18, // 11: zankv.replay.v1.Header.chunk:type_name -> zankv.replay.v1.ChunkHeader
-	0,  // 12: zankv.replay.v1.Header.encoding:type_name -> zankv.replay.v1.Header.Encoding
-	3,  // 13: zankv.replay.v1.RangeHeader.from:type_name -> zankv.replay.v1.Cursor
-	3,  // 14: zankv.replay.v1.RangeHeader.to:type_name -> zankv.replay.v1.Cursor
-	16, // 15: zankv.replay.v1.RangeHeader.origins:type_name -> zankv.replay.v1.Origins
-	17, // 16: zankv.replay.v1.Origins.origins:type_name -> zankv.replay.v1.Origin
-	24, // 17: zankv.replay.v1.Origin.gap:type_name -> zankv.replay.v1.Gap
-	2,  // 18: zankv.replay.v1.ChunkHeader.base:type_name -> zankv.replay.v1.Position
-	20, // 19: zankv.replay.v1.Range.slices:type_name -> zankv.replay.v1.Slice
-	3,  // 20: zankv.replay.v1.ApplyResponse.reached:type_name -> zankv.replay.v1.Cursor
-	4,  // 21: zankv.replay.v1.BeginRequest.sender:type_name -> zankv.replay.v1.Sender
-	2,  // 22: zankv.replay.v1.BeginRequest.base:type_name -> zankv.replay.v1.Position
-	44, // 23: zankv.replay.v1.BeginRequest.horizons:type_name -> zankv.replay.v1.BeginRequest.HorizonsEntry
-	45, // 24: zankv.replay.v1.BeginRequest.gaps:type_name -> zankv.replay.v1.BeginRequest.GapsEntry
-	4,  // 25: zankv.replay.v1.AdoptRequest.sender:type_name -> zankv.replay.v1.Sender
-	2,  // 26: zankv.replay.v1.AdoptRequest.position:type_name -> zankv.replay.v1.Position
-	4,  // 27: zankv.replay.v1.ForgetRequest.sender:type_name -> zankv.replay.v1.Sender
-	2,  // 28: zankv.replay.v1.ConfirmResponse.since:type_name -> zankv.replay.v1.Position
-	2,  // 29: zankv.replay.v1.ConfirmResponse.applied:type_name -> zankv.replay.v1.Position
-	16, // 30: zankv.replay.v1.ConfirmResponse.origins:type_name -> zankv.replay.v1.Origins
-	32, // 31: zankv.replay.v1.PlacesResponse.senders:type_name -> zankv.replay.v1.SenderPlace
-	34, // 32: zankv.replay.v1.PlacesResponse.peers:type_name -> zankv.replay.v1.Peer
-	46, // 33: zankv.replay.v1.PlacesResponse.outcomes:type_name -> zankv.replay.v1.PlacesResponse.OutcomesEntry
-	2,  // 34: zankv.replay.v1.PlacesResponse.applied:type_name -> zankv.replay.v1.Position
-	2,  // 35: zankv.replay.v1.PlacesResponse.last_event:type_name -> zankv.replay.v1.Position
-	16, // 36: zankv.replay.v1.PlacesResponse.origins:type_name -> zankv.replay.v1.Origins
-	17, // 37: zankv.replay.v1.PlacesResponse.forgotten:type_name -> zankv.replay.v1.Origin
-	4,  // 38: zankv.replay.v1.SenderPlace.sender:type_name -> zankv.replay.v1.Sender
-	3,  // 39: zankv.replay.v1.SenderPlace.reached:type_name -> zankv.replay.v1.Cursor
-	2,  // 40: zankv.replay.v1.SenderPlace.base:type_name -> zankv.replay.v1.Position
-	33, // 41: zankv.replay.v1.SenderPlace.missing:type_name -> zankv.replay.v1.Missing
-	35, // 42: zankv.replay.v1.ListRequest.filter:type_name -> zankv.replay.v1.Filter
-	38, // 43: zankv.replay.v1.ListResponse.rows:type_name -> zankv.replay.v1.Row
-	35, // 44: zankv.replay.v1.PurgeRequest.filter:type_name -> zankv.replay.v1.Filter
-	1,  // 45: zankv.replay.v1.Problem.kind:type_name -> zankv.replay.v1.Problem.Kind
-	12, // 46: zankv.replay.v1.Problem.place:type_name -> zankv.replay.v1.OpenResponse
-	24, // 47: zankv.replay.v1.BeginRequest.GapsEntry.value:type_name -> zankv.replay.v1.Gap
-	5,  // 48: zankv.replay.v1.Replay.Topology:input_type -> zankv.replay.v1.TopologyRequest
-	7,  // 49: zankv.replay.v1.Replay.OpenDatabase:input_type -> zankv.replay.v1.OpenDatabaseRequest
-	11, // 50: zankv.replay.v1.Replay.Open:input_type -> zankv.replay.v1.OpenRequest
-	13, // 51: zankv.replay.v1.Replay.Apply:input_type -> zankv.replay.v1.ApplyRequest
-	13, // 52: zankv.replay.v1.Replay.ApplyMany:input_type -> zankv.replay.v1.ApplyRequest
-	23, // 53: zankv.replay.v1.Replay.Begin:input_type -> zankv.replay.v1.BeginRequest
-	25, // 54: zankv.replay.v1.Replay.Adopt:input_type -> zankv.replay.v1.AdoptRequest
-	26, // 55: zankv.replay.v1.Replay.Forget:input_type -> zankv.replay.v1.ForgetRequest
-	28, // 56: zankv.replay.v1.Replay.Confirm:input_type -> zankv.replay.v1.ConfirmRequest
-	30, // 57: zankv.replay.v1.Replay.Places:input_type -> zankv.replay.v1.PlacesRequest
-	36, // 58: zankv.replay.v1.Conflicts.List:input_type -> zankv.replay.v1.ListRequest
-	39, // 59: zankv.replay.v1.Conflicts.Purge:input_type -> zankv.replay.v1.PurgeRequest
-	6,  // 60: zankv.replay.v1.Replay.Topology:output_type -> zankv.replay.v1.TopologyResponse
-	8,  // 61: zankv.replay.v1.Replay.OpenDatabase:output_type -> zankv.replay.v1.OpenDatabaseResponse
-	12, // 62: zankv.replay.v1.Replay.Open:output_type -> zankv.replay.v1.OpenResponse
-	22, // 63: zankv.replay.v1.Replay.Apply:output_type -> zankv.replay.v1.ApplyResponse
-	22, // 64: zankv.replay.v1.Replay.ApplyMany:output_type -> zankv.replay.v1.ApplyResponse
-	12, // 65: zankv.replay.v1.Replay.Begin:output_type -> zankv.replay.v1.OpenResponse
-	12, // 66: zankv.replay.v1.Replay.Adopt:output_type -> zankv.replay.v1.OpenResponse
-	27, // 67: zankv.replay.v1.Replay.Forget:output_type -> zankv.replay.v1.ForgetResponse
-	29, // 68: zankv.replay.v1.Replay.Confirm:output_type -> zankv.replay.v1.ConfirmResponse
-	31, // 69: zankv.replay.v1.Replay.Places:output_type -> zankv.replay.v1.PlacesResponse
-	37, // 70: zankv.replay.v1.Conflicts.List:output_type -> zankv.replay.v1.ListResponse
-	40, // 71: zankv.replay.v1.Conflicts.Purge:output_type -> zankv.replay.v1.PurgeResponse
-	60, // [60:72] is the sub-list for method output_type
-	48, // [48:60] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	11, // 1: zankv.replay.v1.TopologyResponse.nodes:type_name -> zankv.replay.v1.Node
+	12, // 2: zankv.replay.v1.TopologyResponse.partitions:type_name -> zankv.replay.v1.Partition
+	44, // 3: zankv.replay.v1.TopologyResponse.databases:type_name -> zankv.replay.v1.TopologyResponse.DatabasesEntry
+	7,  // 4: zankv.replay.v1.TopologyResponse.growths:type_name -> zankv.replay.v1.Growth
+	2,  // 5: zankv.replay.v1.Growth.start:type_name -> zankv.replay.v1.Position
+	8,  // 6: zankv.replay.v1.Growth.ends:type_name -> zankv.replay.v1.End
+	2,  // 7: zankv.replay.v1.End.last:type_name -> zankv.replay.v1.Position
+	45, // 8: zankv.replay.v1.Node.namespace_ports:type_name -> zankv.replay.v1.Node.NamespacePortsEntry
+	4,  // 9: zankv.replay.v1.OpenRequest.sender:type_name -> zankv.replay.v1.Sender
+	7,  // 10: zankv.replay.v1.OpenRequest.growth:type_name -> zankv.replay.v1.Growth
+	3,  // 11: zankv.replay.v1.OpenResponse.reached:type_name -> zankv.replay.v1.Cursor
+	2,  // 12: zankv.replay.v1.OpenResponse.base:type_name -> zankv.replay.v1.Position
+	16, // 13: zankv.replay.v1.ApplyRequest.header:type_name -> zankv.replay.v1.Header
+	4,  // 14: zankv.replay.v1.Header.sender:type_name -> zankv.replay.v1.Sender
+	17, // 15: zankv.replay.v1.Header.range:type_name -> zankv.replay.v1.RangeHeader
+	20, // 16: zankv.replay.v1.Header.chunk:type_name -> zankv.replay.v1.ChunkHeader
+	0,  // 17: zankv.replay.v1.Header.encoding:type_name -> zankv.replay.v1.Header.Encoding
+	3,  // 18: zankv.replay.v1.RangeHeader.from:type_name -> zankv.replay.v1.Cursor
+	3,  // 19: zankv.replay.v1.RangeHeader.to:type_name -> zankv.replay.v1.Cursor
+	18, // 20: zankv.replay.v1.RangeHeader.origins:type_name -> zankv.replay.v1.Origins
+	19, // 21: zankv.replay.v1.Origins.origins:type_name -> zankv.replay.v1.Origin
+	26, // 22: zankv.replay.v1.Origin.gap:type_name -> zankv.replay.v1.Gap
+	2,  // 23: zankv.replay.v1.ChunkHeader.base:type_name -> zankv.replay.v1.Position
+	22, // 24: zankv.replay.v1.Range.slices:type_name -> zankv.replay.v1.Slice
+	3,  // 25: zankv.replay.v1.ApplyResponse.reached:type_name -> zankv.replay.v1.Cursor
+	4,  // 26: zankv.replay.v1.BeginRequest.sender:type_name -> zankv.replay.v1.Sender
+	2,  // 27: zankv.replay.v1.BeginRequest.base:type_name -> zankv.replay.v1.Position
+	46, // 28: zankv.replay.v1.BeginRequest.horizons:type_name -> zankv.replay.v1.BeginRequest.HorizonsEntry
+	47, // 29: zankv.replay.v1.BeginRequest.gaps:type_name -> zankv.replay.v1.BeginRequest.GapsEntry
+	4,  // 30: zankv.replay.v1.AdoptRequest.sender:type_name -> zankv.replay.v1.Sender
+	2,  // 31: zankv.replay.v1.AdoptRequest.position:type_name -> zankv.replay.v1.Position
+	4,  // 32: zankv.replay.v1.ForgetRequest.sender:type_name -> zankv.replay.v1.Sender
+	2,  // 33: zankv.replay.v1.ConfirmResponse.since:type_name -> zankv.replay.v1.Position
+	2,  // 34: zankv.replay.v1.ConfirmResponse.applied:type_name -> zankv.replay.v1.Position
+	18, // 35: zankv.replay.v1.ConfirmResponse.origins:type_name -> zankv.replay.v1.Origins
+	34, // 36: zankv.replay.v1.PlacesResponse.senders:type_name -> zankv.replay.v1.SenderPlace
+	36, // 37: zankv.replay.v1.PlacesResponse.peers:type_name -> zankv.replay.v1.Peer
+	48, // 38: zankv.replay.v1.PlacesResponse.outcomes:type_name -> zankv.replay.v1.PlacesResponse.OutcomesEntry
+	2,  // 39: zankv.replay.v1.PlacesResponse.applied:type_name -> zankv.replay.v1.Position
+	2,  // 40: zankv.replay.v1.PlacesResponse.last_event:type_name -> zankv.replay.v1.Position
+	18, // 41: zankv.replay.v1.PlacesResponse.origins:type_name -> zankv.replay.v1.Origins
+	19, // 42: zankv.replay.v1.PlacesResponse.forgotten:type_name -> zankv.replay.v1.Origin
+	4,  // 43: zankv.replay.v1.SenderPlace.sender:type_name -> zankv.replay.v1.Sender
+	3,  // 44: zankv.replay.v1.SenderPlace.reached:type_name -> zankv.replay.v1.Cursor
+	2,  // 45: zankv.replay.v1.SenderPlace.base:type_name -> zankv.replay.v1.Position
+	35, // 46: zankv.replay.v1.SenderPlace.missing:type_name -> zankv.replay.v1.Missing
+	37, // 47: zankv.replay.v1.ListRequest.filter:type_name -> zankv.replay.v1.Filter
+	40, // 48: zankv.replay.v1.ListResponse.rows:type_name -> zankv.replay.v1.Row
+	37, // 49: zankv.replay.v1.PurgeRequest.filter:type_name -> zankv.replay.v1.Filter
+	1,  // 50: zankv.replay.v1.Problem.kind:type_name -> zankv.replay.v1.Problem.Kind
+	14, // 51: zankv.replay.v1.Problem.place:type_name -> zankv.replay.v1.OpenResponse
+	26, // 52: zankv.replay.v1.BeginRequest.GapsEntry.value:type_name -> zankv.replay.v1.Gap
+	5,  // 53: zankv.replay.v1.Replay.Topology:input_type -> zankv.replay.v1.TopologyRequest
+	9,  // 54: zankv.replay.v1.Replay.OpenDatabase:input_type -> zankv.replay.v1.OpenDatabaseRequest
+	13, // 55: zankv.replay.v1.Replay.Open:input_type -> zankv.replay.v1.OpenRequest
+	15, // 56: zankv.replay.v1.Replay.Apply:input_type -> zankv.replay.v1.ApplyRequest
+	15, // 57: zankv.replay.v1.Replay.ApplyMany:input_type -> zankv.replay.v1.ApplyRequest
+	25, // 58: zankv.replay.v1.Replay.Begin:input_type -> zankv.replay.v1.BeginRequest
+	27, // 59: zankv.replay.v1.Replay.Adopt:input_type -> zankv.replay.v1.AdoptRequest
+	28, // 60: zankv.replay.v1.Replay.Forget:input_type -> zankv.replay.v1.ForgetRequest
+	30, // 61: zankv.replay.v1.Replay.Confirm:input_type -> zankv.replay.v1.ConfirmRequest
+	32, // 62: zankv.replay.v1.Replay.Places:input_type -> zankv.replay.v1.PlacesRequest
+	38, // 63: zankv.replay.v1.Conflicts.List:input_type -> zankv.replay.v1.ListRequest
+	41, // 64: zankv.replay.v1.Conflicts.Purge:input_type -> zankv.replay.v1.PurgeRequest
+	6,  // 65: zankv.replay.v1.Replay.Topology:output_type -> zankv.replay.v1.TopologyResponse
+	10, // 66: zankv.replay.v1.Replay.OpenDatabase:output_type -> zankv.replay.v1.OpenDatabaseResponse
+	14, // 67: zankv.replay.v1.Replay.Open:output_type -> zankv.replay.v1.OpenResponse
+	24, // 68: zankv.replay.v1.Replay.Apply:output_type -> zankv.replay.v1.ApplyResponse
+	24, // 69: zankv.replay.v1.Replay.ApplyMany:output_type -> zankv.replay.v1.ApplyResponse
+	14, // 70: zankv.replay.v1.Replay.Begin:output_type -> zankv.replay.v1.OpenResponse
+	14, // 71: zankv.replay.v1.Replay.Adopt:output_type -> zankv.replay.v1.OpenResponse
+	29, // 72: zankv.replay.v1.Replay.Forget:output_type -> zankv.replay.v1.ForgetResponse
+	31, // 73: zankv.replay.v1.Replay.Confirm:output_type -> zankv.replay.v1.ConfirmResponse
+	33, // 74: zankv.replay.v1.Replay.Places:output_type -> zankv.replay.v1.PlacesResponse
+	39, // 75: zankv.replay.v1.Conflicts.List:output_type -> zankv.replay.v1.ListResponse
+	42, // 76: zankv.replay.v1.Conflicts.Purge:output_type -> zankv.replay.v1.PurgeResponse
+	65, // [65:77] is the sub-list for method output_type
+	53, // [53:65] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_replay_proto_init() }
@@ -3513,7 +3706,7 @@ func file_replay_proto_init() {
 	if File_replay_proto != nil {
 		return
 	}
-	file_replay_proto_msgTypes[12].OneofWrappers = []any{
+	file_replay_proto_msgTypes[14].OneofWrappers = []any{
 		(*Header_Range)(nil),
 		(*Header_Chunk)(nil),
 	}
@@ -3523,7 +3716,7 @@ func file_replay_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_replay_proto_rawDesc), len(file_replay_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   45,
+			NumMessages:   47,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

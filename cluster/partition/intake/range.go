@@ -45,6 +45,8 @@ func (o *Replication) setDefaults() {
 type Life struct {
 	History event.History
 	Born    int64
+	// Descent is nil unless the sender names the growth that has made it.
+	Descent *Descent
 }
 
 // follows reports whether this history replaced the one that the sender's state here is from. A

@@ -119,7 +119,8 @@ func (r *Receiver) lookAtSender(ctx context.Context, id store.SenderID, partitio
 	if err := r.checkSender(id, partitions, hash); err != nil {
 		return p, false, r.senderError(id, err)
 	}
-	if err := r.followGrowth(ctx, id, store.Partitioning{Hash: hash, Partitions: partitions}); err != nil {
+	cut := store.Partitioning{Hash: hash, Partitions: partitions}
+	if err := r.followGrowth(ctx, id, cut, life.Descent); err != nil {
 		return p, false, r.senderError(id, err)
 	}
 	rowKey := senderRowKey(id)
@@ -253,7 +254,7 @@ func (all sources) needsSync(at *store.Sender, watermark int64) string {
 
 func anotherHistory(at *store.Sender, life Life) string {
 	if life.inherits(at) {
-		return "the sender's namespace has grown"
+		return "the sender's namespace has grown before all its changes were here"
 	}
 	return fmt.Sprintf("its position, %s, belongs to another history (%s) than the sender's (%s), which was "+
 		"rebuilt or restored: a full sync follows, which deletes nothing that the sender lost",

@@ -65,7 +65,8 @@ func (r *Receiver) readReplicationStatus(s *store.Store) (p ReplicationStatus, e
 	if err != nil {
 		return p, err
 	}
-	p = ReplicationStatus{Leading: r.core.Leading(), Applied: state.Applied, LastEvent: state.LastEvent, Life: Life{state.History, state.Born}}
+	p = ReplicationStatus{Leading: r.core.Leading(), Applied: state.Applied, LastEvent: state.LastEvent}
+	p.Life = Life{History: state.History, Born: state.Born}
 	if p.Leading {
 		p.Outcomes = r.outcomes.byName()
 	}

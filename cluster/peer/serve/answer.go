@@ -98,6 +98,7 @@ func (s *Server) placePB(p *intake.SenderStatus) *replaypb.OpenResponse {
 	resp := &replaypb.OpenResponse{
 		Cluster: s.dir.Cluster(), Reached: cursorPB(p.Sender.Reached), Time: p.Sender.Time, NeedsSync: p.NeedsSync, Why: p.Why,
 		MaxEventBytes: uint64(max(p.MaxEventBytes, 0)), Watermark: p.Watermark, History: uint64(p.Sender.History),
+		FollowsGrowths: true,
 	}
 	if p.Sender.Sync != nil {
 		resp.Base, resp.Through = positionPB(firstBase(&p.Sender)), p.Sender.ResumeAfter()

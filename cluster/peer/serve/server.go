@@ -197,6 +197,7 @@ func (s *Server) place(namespace string, number uint32, pb *replaypb.Sender, cal
 // Open implements the service.
 func (s *Server) Open(ctx context.Context, req *replaypb.OpenRequest) (*replaypb.OpenResponse, error) {
 	return s.place(req.GetNamespace(), req.GetPartition(), req.GetSender(), func(t *led, sender senderCut) (intake.SenderStatus, error) {
+		sender.life.Descent = descentOf(req.GetGrowth(), sender.partitions)
 		return t.OpenSender(ctx, sender.id, sender.partitions, sender.hash, sender.life)
 	})
 }

@@ -103,8 +103,9 @@ func (a *attempt) successors(v *meta.View) (all []meta.Successor, err error) {
 		if next.Namespace, err = meta.Changed(ns.Namespace, endOrder); err != nil {
 			return nil, err
 		}
-		next.Growths = append(slices.Clone(ns.Growths),
-			meta.Growth{Growth: g, Attempt: a.order.Attempt, MagicCode: ns.MagicCode, MinGID: ns.MinGID})
+		next.Growths = append(slices.Clone(ns.Growths), meta.Growth{
+			Growth: g, Attempt: a.order.Attempt, MagicCode: ns.MagicCode, MinGID: ns.MinGID, Ends: a.ends(ns),
+		})
 		next.Partitions, next.MinGID, next.MagicCode = int(g.To), 0, now+int64(ns.Database)
 		if next.Placements, err = a.placements(ns); err != nil {
 			return nil, err
@@ -112,6 +113,22 @@ func (a *attempt) successors(v *meta.View) (all []meta.Successor, err error) {
 		all = append(all, next)
 	}
 	return all, nil
+}
+
+// ends returns those of a namespace's partitions, or nil if nodes of an earlier release have all replicas of one.
+func (a *attempt) ends(ns *meta.NamespaceView) (all []event.End) {
+	for i := range ns.Partitions {
+		for _, s := range a.sealed {
+			if end, ok := s.value.Ends[ns.Partitions[i].Placement.Partition.String()]; ok {
+				all = append(all, end)
+				break
+			}
+		}
+		if len(all) == i {
+			return nil
+		}
+	}
+	return all
 }
 
 // placements puts each new partition on the nodes of its parent. The parent's leader comes first.

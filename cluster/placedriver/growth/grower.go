@@ -76,7 +76,7 @@ type Order struct {
 	Namespace  string
 	Partitions int
 	// AllowSpanning accepts that commands of the clients will span partitions.
-	DropReaders, AllowSpanning, DryRun bool
+	DropReaders, AllowSpanning, AllowFullSync, DryRun bool
 }
 
 // Order stores an order, unless it is a dry run or the report has obstacles. It may be repeated, also after the
@@ -94,6 +94,7 @@ func (g *Grower) Order(ctx context.Context, o Order) (*Report, error) {
 		return &Report{Namespace: ns.Name, From: o.Partitions, To: o.Partitions}, nil
 	}
 	order := meta.Growing{Partitions: o.Partitions, DropReaders: o.DropReaders || ns.Growing.DropReaders}
+	order.AllowFullSync = o.AllowFullSync || ns.Growing.AllowFullSync
 	r := g.look(ctx, v, ns.Name, order, true)
 	if len(r.Spanning) > 0 && !o.AllowSpanning {
 		r.obstruct("they lose their atomicity or are refused, as partitions.md says; accept that with --allow-spanning",
@@ -112,7 +113,7 @@ func (g *Grower) Order(ctx context.Context, o Order) (*Report, error) {
 		if stored.MagicCode != ns.MagicCode || was.Partitions != 0 && was.Partitions != o.Partitions {
 			return fmt.Errorf("namespace %s: %w: it got another order meanwhile", ns.Name, meta.ErrStale)
 		}
-		if was.DropReaders = order.DropReaders; was.Partitions == 0 {
+		if was.DropReaders, was.AllowFullSync = order.DropReaders, order.AllowFullSync; was.Partitions == 0 {
 			was.Partitions, was.Began = o.Partitions, time.Now().UnixNano()
 		}
 		return nil

@@ -142,7 +142,11 @@ func (r *Report) tidy(order meta.Growing) {
 	r.Obstacles = slices.DeleteFunc(r.Obstacles, func(o nodeapi.Obstacle) bool {
 		again := seen[o.Reason]
 		seen[o.Reason] = true
-		return again
+		if o.FullSync && order.AllowFullSync && !again {
+			r.Readers = append(r.Readers, nodeapi.Reader{Name: o.Reason,
+				Sees: "its target gets a full sync if it lacks changes, and is unfit for a failover until that ends"})
+		}
+		return again || o.FullSync && order.AllowFullSync
 	})
 }
 

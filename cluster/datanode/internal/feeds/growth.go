@@ -2,11 +2,9 @@ package feeds
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/zankv/zankv/cdc/changefeed"
-	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/store"
@@ -33,18 +31,6 @@ func (g Growth) Created() (latest int64) {
 	return latest
 }
 
-// Drained returns an error unless the sinks of all changefeeds have a partition's last event. Links don't count: their
-// full sync brings what is missing.
-func (g Growth) Drained(namespace string, partition uint32, last event.Position) error {
-	for id, f := range g.feeds() {
-		p := f.Progress[partition]
-		if f.Spec.Namespace == namespace && !f.Spec.IsLink() && (p.Position.Compare(last) < 0 || p.InSnapshot) {
-			return fmt.Errorf("changefeed %s hasn't delivered the last changes: it is at %s, not at %s", id, p.Position, last)
-		}
-	}
-	return nil
-}
-
 // Describe adds a namespace's changefeeds to a description. With check it asks their sinks.
 func (g Growth) Describe(ctx context.Context, to *nodeapi.Growth, ns *meta.Namespace, partitions uint32, check bool) {
 	for id, f := range g.feeds() {
@@ -52,10 +38,14 @@ func (g Growth) Describe(ctx context.Context, to *nodeapi.Growth, ns *meta.Names
 			continue
 		}
 		to.Readers = append(to.Readers, nodeapi.Reader{Name: "changefeed " + id, Sees: sees(&f.Spec)})
+		d := draining{f, uint32(ns.Partitions)}
 		if f.Spec.IsLink() {
+			if o := d.linkObstacle(partitions); o != nil && !f.Spec.Inbound() {
+				to.Obstacles = append(to.Obstacles, *o)
+			}
 			continue
 		}
-		reason, remedy := unready(f, uint32(ns.Partitions))
+		reason, remedy := d.unready()
 		if reason == "" && check {
 			reason, remedy = g.sv.admin.CheckGrowth(ctx, &f.Spec, partitions)
 		}
@@ -70,7 +60,7 @@ func sees(spec *changefeed.Spec) string {
 	case spec.Inbound():
 		return "it continues where it was; its syncer must be of this release"
 	case spec.IsLink():
-		return "its target gets a full sync, and must be of this release"
+		return "it delivers all earlier changes and continues, if its syncers and targets are of this release"
 	case spec.KeepsPartitions():
 		return "a record for each key, in the partition of the topic that it had; " +
 			"no other cluster can take the topic over afterwards"
@@ -78,23 +68,6 @@ func sees(spec *changefeed.Spec) string {
 		return "a record for each key, and then the later changes"
 	}
 	return "all earlier changes, then a snapshot in each partition with a new history, and then all later changes"
-}
-
-// unready returns why a changefeed can't deliver its last changes while clients wait, or "".
-func unready(f *changefeed.Feed, partitions uint32) (reason, remedy string) {
-	id := f.Spec.ID
-	switch {
-	case f.Spec.To != "":
-		return "it has an end, which the new partitions don't have", "when it has finished: zankv-cdc changefeed remove -c " + id
-	case f.Spec.Paused:
-		return "it is paused, and would lose its position", "zankv-cdc changefeed resume -c " + id
-	}
-	for n := range partitions {
-		if p, begun := f.Progress[n]; !begun || p.State != changefeed.Normal || p.InSnapshot || p.Forced {
-			return "it has trouble, or is still starting", "zankv-cdc changefeed query -c " + id
-		}
-	}
-	return "", ""
 }
 
 var _ changefeed.GrowingSource = (*Source)(nil)

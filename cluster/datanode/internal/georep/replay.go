@@ -106,6 +106,7 @@ func (d replayDirectory) Topology(_ context.Context, name string) (*replaypb.Top
 		return nil, DeletedTarget(&ns.Namespace)
 	}
 	resp.Hash, resp.ConflictPolicy = ns.PartitionHash, policyName(&ns.Namespace)
+	resp.Growths = serve.GrowthsOf(&ns.Namespace)
 	for i := range ns.Partitions {
 		p := &ns.Partitions[i]
 		one := &replaypb.Partition{Number: uint32(i), Leader: metacache.GRPCAddress(view, d.table.LeaderOf(name, i, p))}

@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
+	"github.com/zankv/zankv/cluster/store"
 )
 
 // Routes adds the routes for the placement driver.
@@ -28,6 +29,7 @@ func (s *Service) step(w http.ResponseWriter, r *http.Request) {
 	var answer any
 	switch step := r.PathValue("step"); {
 	case err == nil && step == nodeapi.GrowthFlush:
+		err = rehearse(ctx, &s.o, name)
 		for _, h := range s.o.held(name) {
 			err = errors.Join(err, h.Growth().Flush())
 		}
@@ -78,7 +80,7 @@ func (s *Service) seal(ctx context.Context, name string, attempt uint64) (*nodea
 		return nil, errNotHeld
 	}
 	all := s.o.held(name)
-	ends := make([]event.Position, len(all))
+	ends := make([]store.State, len(all))
 	var group errgroup.Group
 	for i, h := range all {
 		group.Go(func() (err error) {
@@ -92,16 +94,18 @@ func (s *Service) seal(ctx context.Context, name string, attempt uint64) (*nodea
 		return nil, err
 	}
 	sealed := &nodeapi.Sealed{Leads: map[string]bool{}, Created: s.o.Feeds.Growth().Created()}
+	sealed.Ends = map[string]event.End{}
 	for i, h := range all {
 		sealed.Leads[h.Name()] = h.Leadership().Leading
-		sealed.Highest.Term = max(sealed.Highest.Term, ends[i].Term)
-		sealed.Highest.Index = max(sealed.Highest.Index, ends[i].Index)
+		sealed.Ends[h.Name()] = event.End{History: ends[i].History, Born: ends[i].Born, Last: ends[i].LastEvent}
+		sealed.Highest.Term = max(sealed.Highest.Term, ends[i].Applied.Term)
+		sealed.Highest.Index = max(sealed.Highest.Index, ends[i].Applied.Index)
 	}
 	return sealed, nil
 }
 
-// sealReplica returns the replica's applied position.
-func (s *Service) sealReplica(ctx context.Context, name string, attempt uint64, h replicas.Held) (event.Position, error) {
+// sealReplica returns the replica's last state.
+func (s *Service) sealReplica(ctx context.Context, name string, attempt uint64, h replicas.Held) (store.State, error) {
 	var refusal error
 	err := s.await(ctx, name, attempt, func() error {
 		if h.Growth().Sealed() != attempt && h.Leading() {
@@ -116,22 +120,23 @@ func (s *Service) sealReplica(ctx context.Context, name string, attempt uint64, 
 		return nil
 	})
 	if err = errors.Join(err, refusal); err != nil {
-		return event.Position{}, err
+		return store.State{}, err
 	}
 	s.o.Logger.Info("a partition is sealed for a growth", "partition", h.Name(), "attempt", attempt)
 	p := s.o.Meta.View().Partition(replicas.PartitionID(h.Name()))
 	if p == nil {
-		return event.Position{}, errNotHeld
+		return store.State{}, errNotHeld
 	}
 	if err := s.copies.changing.Acquire(ctx, 1); err != nil {
-		return event.Position{}, err
+		return store.State{}, err
 	}
 	last, err := h.Growth().Finish(attempt, len(p.Placement.Nodes))
 	s.copies.changing.Release(1)
 	if err != nil {
-		return event.Position{}, err
+		return store.State{}, err
 	}
-	return last.Applied, s.await(ctx, name, attempt, func() error {
-		return s.o.Feeds.Growth().Drained(h.Namespace.Meta.Name, h.Partition(), last.LastEvent)
+	ns := &h.Namespace.Meta
+	return last, s.await(ctx, name, attempt, func() error {
+		return s.o.Feeds.Growth().Drained(ns, s.o.Meta.View().Growing(ns), h.Partition(), last.LastEvent)
 	})
 }

@@ -1,12 +1,9 @@
 package lifecycle
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
 
 	"github.com/zankv/zankv/cdc/changefeed"
-	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
@@ -46,10 +43,8 @@ func (k *Keeper) founding(ns *meta.Namespace, number int) *partition.Founding {
 	if g == nil {
 		return nil
 	}
-	// Nobody draws the history, because the first state is read before any entry.
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %d", ns.Name, ns.MagicCode, number))
 	f := &partition.Founding{Unbroken: k.unbroken[g.MagicCode], Founding: store.Founding{
-		Seal: g.Attempt, Start: g.Start, History: event.History(binary.LittleEndian.Uint64(sum[:]) | 1<<63),
+		Seal: g.Attempt, Start: g.Start, History: ns.FirstHistory(len(ns.Growths)-1, number),
 		Keeps: changefeed.IsConsumer,
 	}}
 	if _, isNew := k.past.look(ns.MinGID, number); isNew {
