@@ -107,14 +107,17 @@ func (c *consumer) openSink(spec *changefeed.Spec) (changefeed.Sink, error) {
 	s, direct := c.s, *spec
 	// The target is near, so compression would only cost time.
 	direct.SinkURI = s.sinkURI(&replay.Config{RangeBytes: replay.DefaultRangeBytes, Idle: replay.DefaultIdle})
-	sink, err := replay.Open(&direct, replay.Options{Confirm: c.Consumer, Dial: s.o.Dial, Logger: s.log})
+	open := func(source replay.Confirmer) (*replay.Sink, error) {
+		return replay.Open(&direct, replay.Options{Confirm: source, Dial: s.o.Dial, Logger: s.log})
+	}
+	sink, err := open(c.Consumer)
 	if err != nil {
 		return nil, err
 	}
 	watched := s.sinks.watch(spec, sink)
 	watched.prepare = s.openDatabase
 	watched.attach = func(ctx context.Context, t changefeed.Target) (func(), error) {
-		return c.Attach(ctx, t, c.undefined)
+		return c.Attach(ctx, t, open, c.undefined)
 	}
 	return watched, nil
 }

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/wait"
@@ -52,6 +53,7 @@ type Consumer struct {
 	catalog  atomic.Pointer[catalog]
 	troubles troubles
 	hashes   sync.Map // namespace → its partition hash, as its log has it
+	backlogs sync.Map // namespace → *backlog
 	// acked is signalled when mu.acks gets an entry.
 	acked chan struct{}
 
@@ -155,7 +157,7 @@ func (c *Consumer) Check(ctx context.Context, namespaces []string) error {
 	for _, e := range entries {
 		err := eachPartition(ctx, e.Partitions, func(ctx context.Context, n uint32) error {
 			tail, err := c.part(e.Name, n).end(ctx)
-			if tail == nil {
+			if tail == nil || e.descendsFrom(tail) {
 				return err
 			}
 			return c.checkHistory(ctx, tail)
@@ -244,11 +246,16 @@ func (c *Consumer) writeAcks(ctx context.Context, works func()) error {
 
 // Attach prepares a partition for a writer into the target. Until detach is called, it makes the
 // changefeed warn of the link's troubles, and of those that other returns. With the first partition
-// it carries the libraries of functions.
+// it carries the libraries of functions. After a growth, it first applies the former partitions, through sinks
+// from open.
 func (c *Consumer) Attach(ctx context.Context, t changefeed.Target,
-	other func() *changefeed.Error) (detach func(), err error) {
+	open OpenSink, other func() *changefeed.Error) (detach func(), err error) {
 	p := c.part(t.Spec.Namespace, t.Partition)
 	if err := p.learnHistory(ctx, t.Partitions); err != nil {
+		return nil, err
+	}
+	former, _ := c.backlogs.LoadOrStore(t.Spec.Namespace, &backlog{c: c, turn: semaphore.NewWeighted(1)})
+	if err := former.(*backlog).apply(ctx, t, open); err != nil {
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))

@@ -1,9 +1,14 @@
 package viakafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/kafka"
@@ -47,4 +52,70 @@ func (p *Producer) logShelf(ctx context.Context, namespace string, partition, pa
 		}
 	}
 	return p.topics.shelf(ctx, log, partition, partitions)
+}
+
+// announceGrowth returns nil when the catalog lists a namespace's new partitions. That comes before their first
+// record, because the source may die at any time, and no consumer could apply the record without it.
+func announceGrowth(ctx context.Context, p *Producer, e Entry) error {
+	var listed Entry
+	look := func(c *catalog) []byte { listed, _ = c.entry(e.Name); return nil }
+	err := p.publish(ctx, look)
+	if err == nil && !listed.equal(e) {
+		err = cmp.Or(p.publishDirectory(ctx, nil), p.publish(ctx, look))
+	}
+	if err == nil && !listed.equal(e) {
+		return sourceDown(nil, "the catalog doesn't list the %d partitions of %s yet", e.Partitions, e.Name)
+	}
+	return err
+}
+
+const (
+	// roomEvery is how often the partitions of topics are counted that the producer can't add to. rightsEvery is
+	// how often it asks whether it can, which a broker may log as a refusal.
+	roomEvery   = 5 * time.Second
+	rightsEvery = 10 * time.Minute
+)
+
+// watchRoom reports to how many partitions a namespace's topics let it grow, until ctx ends.
+func watchRoom(ctx context.Context, p *Producer, t *changefeed.Target) {
+	var asked time.Time
+	refusals := map[kind]error{}
+	for ; ctx.Err() == nil; _ = wait.For(ctx, roomEvery) {
+		ask := time.Since(asked) >= rightsEvery
+		room, err := roomOf(ctx, p.topics, t.Spec.Namespace, refusals, ask)
+		if err != nil { // the writer reports the brokers' trouble
+			continue
+		}
+		if was := t.Meter.Room.Load(); was == nil || *was != room {
+			t.Meter.Room.Store(&room)
+		}
+		if ask {
+			asked = time.Now()
+		}
+	}
+}
+
+// roomOf returns the room in a namespace's topics. With ask, it updates why they can't get more partitions.
+func roomOf(ctx context.Context, all *topics, namespace string, refusals map[kind]error, ask bool,
+) (room changefeed.Room, err error) {
+	for _, k := range []kind{kindLog, kindState} {
+		if !ask && refusals[k] == nil {
+			continue
+		}
+		name := all.name(address{k, namespace})
+		topic, err := all.client.Open(ctx, kafka.RawNeeds{Topic: name, Read: true})
+		if err != nil {
+			return room, err
+		}
+		n := topic.Partitions()
+		if ask {
+			refusals[k] = all.client.CheckAddPartitions(ctx, name, n+1)
+		}
+		if refusals[k] != nil && (room.Partitions == 0 || n < room.Partitions) {
+			room = changefeed.Room{Partitions: n,
+				Limit:  fmt.Sprintf("its producer can't add partitions to topic %s, which has %d: %v", name, n, refusals[k]),
+				Remedy: "add them with kafka-topics.sh --alter, or restart the producer with the right to do so"}
+		}
+	}
+	return room, nil
 }

@@ -89,7 +89,7 @@ func (n *Namespace) read(ctx context.Context, t *topics, cluster string) (err er
 		return err
 	}
 	return eachPartition(ctx, n.Partitions, func(ctx context.Context, i uint32) error {
-		return n.Ends[i].read(ctx, t, n.Name, i, cluster)
+		return n.Ends[i].read(ctx, t, &n.Entry, i, cluster)
 	})
 }
 
@@ -104,23 +104,29 @@ func (t *topics) unusable(ctx context.Context, a address, partitions uint32) (st
 
 // read finds the furthest of the last records. The very last one may be a former owner's
 // repetition.
-func (e *End) read(ctx context.Context, t *topics, namespace string, partition uint32, cluster string) error {
-	s, err := t.shelf(ctx, address{kindLog, namespace}, partition, 0)
+func (e *End) read(ctx context.Context, t *topics, of *Entry, partition uint32, cluster string) error {
+	s, err := t.shelf(ctx, address{kindLog, of.Name}, partition, 0)
 	if errors.Is(err, kafka.ErrNoTopic) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
+	take := func(h *header) {
+		if h = of.orFirst(h, cluster, partition, s.End == 0); h == nil {
+			return
+		}
+		if h.history != e.History || h.reached.Compare(e.Position) >= 0 {
+			*e = End{Known: true, History: h.history, LastEvent: h.last, Position: h.reached}
+		}
+		e.Written = time.Unix(0, h.written)
+	}
+	take(nil)
 	var h header
 	return failure(s.name, s.Scan(ctx, partition, max(s.End-lastRecords, s.First), s.End,
 		func(r *kafka.RawRecord) error {
 			part, err := s.parse(&h, r.Value, cluster)
-			h.stored(h.ends(part))
-			if h.history != e.History || h.reached.Compare(e.Position) >= 0 {
-				*e = End{Known: true, History: h.history, LastEvent: h.last, Position: h.reached}
-			}
-			e.Written = time.Unix(0, h.written)
+			take(h.stored(h.ends(part)))
 			return err
 		}))
 }
@@ -182,6 +188,8 @@ func (n *Namespace) lacks(source string, partition uint32, cut store.Partitionin
 			Done:     reached.GetDone(),
 		}
 		switch target := fmt.Sprintf("partition %d of the target", lanes.At(i)); {
+		case n.growthFrom(senderCount(places[lanes.At(i)], source, n.Name)) != nil:
+			return target + " hasn't come as far as the source's growth"
 		case at.Position.IsZero() || place.GetBase().GetIndex() != 0:
 			return target + " has no complete full sync"
 		case event.History(place.GetSender().GetHistory()).Differs(end.History):

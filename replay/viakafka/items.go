@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/zankv/zankv/cdc/client/replaypb"
+
 	"github.com/zankv/zankv/cdc/event"
 )
 
@@ -50,6 +52,8 @@ type Entry struct {
 	Number     int    `json:"number"`
 	Hash       string `json:"hash"`
 	Partitions uint32 `json:"partitions"`
+	// Growths are those of the namespace, oldest first. Release 1.2.0 neither writes nor reads them.
+	Growths []*replaypb.Growth `json:"growths,omitempty"`
 }
 
 // published is a version of a library of functions. Code is empty for a deletion.

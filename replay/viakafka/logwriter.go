@@ -68,6 +68,14 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	if err != nil {
 		return nil, err
 	}
+	if tail == nil && entries[0].growthTo(t.Partitions) != nil {
+		if err := announceGrowth(ctx, p, entries[0]); err != nil {
+			return nil, err
+		}
+	}
+	if t.Partition != 0 { // watchRoom answers for all
+		t.Meter.Room.CompareAndSwap(nil, new(changefeed.Room))
+	}
 	at := changefeed.Reached{History: head.history}
 	if tail != nil {
 		head.last, head.written, at.Position = tail.last, tail.written, tail.reached
@@ -166,7 +174,7 @@ func (w *logWriter) checkHistory(h event.History) error {
 	}
 	return w.fail(&changefeed.Error{
 		Stage: changefeed.StageLogRead, Code: changefeed.CodeNeedsSync,
-		What: fmt.Sprintf("%s-%d was rebuilt or restored meanwhile", w.identity.namespace, w.identity.partition),
+		What: fmt.Sprintf("%s-%d has grown, or was rebuilt or restored", w.identity.namespace, w.identity.partition),
 	})
 }
 

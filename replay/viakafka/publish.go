@@ -39,7 +39,7 @@ func (p *Producer) describe(ctx context.Context, names []string) ([]Entry, error
 		}
 		db := client.DatabaseOf(all, name)
 		entries[i] = Entry{Name: name, Home: db.Home, Number: db.Number, Hash: top.Hash,
-			Partitions: uint32(len(top.Partitions))}
+			Partitions: uint32(len(top.Partitions)), Growths: top.Growths}
 	}
 	return entries, nil
 }
@@ -67,7 +67,7 @@ func (p *Producer) publishDirectory(ctx context.Context, _ func()) error {
 		}
 	}
 	return p.publish(ctx, func(c *catalog) []byte {
-		if slices.Equal(entries, c.directory) && time.Since(time.Unix(0, c.listed)) < listEvery {
+		if slices.EqualFunc(entries, c.directory, Entry.equal) && time.Since(time.Unix(0, c.listed)) < listEvery {
 			return nil
 		}
 		return appendJSON(nil, tagDirectory, entries)
@@ -81,7 +81,7 @@ func (p *Producer) keepWhileLogged(ctx context.Context, entries []Entry, old Ent
 	i, found := slices.BinarySearchFunc(entries, old.Name, func(e Entry, name string) int {
 		return cmp.Compare(e.Name, name)
 	})
-	if found && entries[i] == old {
+	if found && entries[i].equal(old) {
 		return entries, nil
 	}
 	var tail *header
@@ -96,8 +96,12 @@ func (p *Producer) keepWhileLogged(ctx context.Context, entries []Entry, old Ent
 		return entries, err
 	case !found:
 		return slices.Insert(entries, i, old), nil
+	case entries[i].descendsFrom(tail):
+		if _, err := p.existing.get(ctx, log.address, entries[i].Partitions, nil); err == nil {
+			return entries, nil // a consumer finds the former partitions through the growths
+		}
 	}
-	entries[i].Partitions, entries[i].Hash = old.Partitions, old.Hash
+	entries[i].Partitions, entries[i].Hash, entries[i].Growths = old.Partitions, old.Hash, old.Growths
 	return entries, nil
 }
 
@@ -136,6 +140,7 @@ func (p *Producer) watchLibraries(ctx context.Context, t *changefeed.Target) {
 			return err
 		})
 	})
+	group.Go(func() { watchRoom(ctx, p, t) })
 	var seen library.Set
 	var done time.Time
 	own.repeat(ctx, p.log, "writing the libraries of "+source.Name, func(ctx context.Context, _ func()) error {

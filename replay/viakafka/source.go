@@ -94,11 +94,20 @@ func (p *part) setEnd(s *shelf, end int64, tail *header) {
 	p.mu.topic, p.mu.end, p.mu.tail = s.RawTopic, end, tail
 }
 
+func (p *part) neverWritten() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.end == 0
+}
+
 // learnHistory finds out which history the topic holds.
 func (p *part) learnHistory(ctx context.Context, partitions uint32) error {
 	pause := wait.Backoff{First: 20 * time.Millisecond, Longest: lookEvery}
 	for began := time.Now(); ; {
 		tail, err := p.end(ctx)
+		if e, _ := p.c.catalog.Load().entry(p.namespace); err == nil && e.Partitions == partitions {
+			tail = e.orFirst(tail, p.c.Cluster(), p.partition, p.neverWritten())
+		}
 		if tail != nil {
 			return p.follow(ctx, tail, partitions)
 		}
@@ -128,6 +137,7 @@ func (p *part) follow(ctx context.Context, tail *header, partitions uint32) erro
 	// Empty origins say that none are known yet. Without any, the source would count as an older
 	// release.
 	p.mu.moment = replay.Moment{History: tail.history, Born: tail.born, Origins: &replaypb.Origins{}}
+	p.mu.moment.Partitions = partitions
 	p.c.hashes.Store(p.namespace, tail.hash)
 	return nil
 }
@@ -187,6 +197,12 @@ func (c *Consumer) Hash(_ context.Context, namespace string) (string, error) {
 		return hash.(string), nil
 	}
 	return "", c.part(namespace, 0).empty()
+}
+
+// Growth implements replay.GrowingConfirmer.
+func (c *Consumer) Growth(_ context.Context, namespace string, partitions uint32) (*replaypb.Growth, error) {
+	e, _ := c.catalog.Load().entry(namespace)
+	return e.growthTo(partitions), nil
 }
 
 // Cluster returns the source's id.

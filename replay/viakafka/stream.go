@@ -3,6 +3,7 @@ package viakafka
 import (
 	"context"
 	"fmt"
+	"io"
 	"math"
 	"time"
 
@@ -59,8 +60,10 @@ func (f *frames) Close() error {
 // stream is the changefeed.Stream of a partition's log in a topic.
 type stream struct {
 	frames
-	part    *part
-	history event.History
+	part *part
+	identity
+	// next is the offset of the next record.
+	next int64
 	// at is the position up to which everything was delivered. stamp is that of the last event
 	// read.
 	at    event.Position
@@ -77,20 +80,25 @@ type stream struct {
 func (c *Consumer) Open(ctx context.Context, namespace string, partition uint32,
 	at changefeed.Place) (changefeed.Stream, error) {
 	p := c.part(namespace, partition)
+	return p.open(ctx, identity{history: at.History, partitions: p.moment().Partitions}, at.After)
+}
+
+func (p *part) open(ctx context.Context, of identity, after event.Position) (changefeed.Stream, error) {
+	c := p.c
 	log, err := p.shelf(ctx, kindLog)
 	if err != nil {
 		return nil, err
 	}
-	from, found, err := log.seek(ctx, c.Cluster(), at.History, at.After, log.End)
+	from, found, err := log.seek(ctx, c.Cluster(), of, after, log.End)
 	if err != nil {
 		return nil, err
 	}
 	if !found {
 		from = max(log.End-1, log.First)
 	}
-	p.setStreamed(at.After)
-	s := &stream{frames: c.newFrames(log), part: p, history: at.History, at: at.After, searched: math.MaxInt64}
-	s.stamp = event.Stamp{Cluster: c.Cluster(), Namespace: namespace, Partition: partition}
+	p.setStreamed(after)
+	s := &stream{frames: c.newFrames(log), part: p, identity: of, next: from, at: after, searched: math.MaxInt64}
+	s.stamp = event.Stamp{Cluster: c.Cluster(), Namespace: p.namespace, Partition: p.partition}
 	s.readFrom(from)
 	return s, nil
 }
@@ -118,6 +126,9 @@ func (s *stream) Next(ctx context.Context) (*changefeed.Item, error) {
 
 // nextRecord reads a record. If that completes a frame that continues the stream, it sets body.
 func (s *stream) nextRecord(ctx context.Context) error {
+	if s.former && s.next >= s.shelf.End {
+		return io.EOF
+	}
 	h := &s.head
 	covered := func(h *header) bool { return h.reached.Compare(s.at) <= 0 }
 	s.parts.drop(covered)
@@ -130,10 +141,14 @@ func (s *stream) nextRecord(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.Offset+1 >= s.reader.End() && h.ends(part) {
+	if s.next = r.Offset + 1; s.next >= s.reader.End() && h.ends(part) {
 		s.part.setEnd(s.shelf, r.Offset+1, new(*h))
 	}
 	switch {
+	case s.endedBefore(h):
+		return io.EOF
+	case h.history.Differs(s.history) && (s.former || h.partitions < s.partitions):
+		return nil
 	case h.history.Differs(s.history):
 		return s.otherHistory(ctx)
 	case covered(h) && len(part) < int(h.size):
@@ -159,8 +174,12 @@ func (s *stream) otherHistory(ctx context.Context) error {
 	if tail == nil || !tail.history.Differs(s.history) {
 		return err
 	}
+	var grown int64
+	if tail.partitions > s.partitions && tail.born == s.part.moment().Born {
+		grown = tail.written
+	}
 	return &feed.Error{
-		Kind: feed.Mismatch, History: tail.history,
+		Kind: feed.Mismatch, History: tail.history, Grown: grown,
 		What: fmt.Sprintf("topic %s holds history %s of %s, not %s", s.shelf.name, tail.history, s.part, s.history),
 	}
 }
@@ -172,9 +191,9 @@ func (s *stream) gap(ctx context.Context, offset int64) (err error) {
 	if log.Range, err = log.RawTopic.Range(ctx, log.partition); err != nil {
 		return failure(log.name, err)
 	}
-	from, found, err := log.seek(ctx, s.stamp.Cluster, s.history, s.at, min(offset, s.searched))
+	from, found, err := log.seek(ctx, s.stamp.Cluster, s.identity, s.at, min(offset, s.searched))
 	if found {
-		s.searched = from
+		s.searched, s.next = from, from
 		s.readFrom(from)
 	}
 	if found || err != nil {

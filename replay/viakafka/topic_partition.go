@@ -101,12 +101,12 @@ func (s *shelf) furthest(ctx context.Context, tail *header) (*header, error) {
 
 // seek looks before the offset below for the first record that reaches beyond a place. The result
 // is a hint, because repetitions disturb the order of positions.
-func (s *shelf) seek(ctx context.Context, cluster string, history event.History, after event.Position,
+func (s *shelf) seek(ctx context.Context, cluster string, of identity, after event.Position,
 	below int64) (offset int64, found bool, err error) {
 	beyond := func(offset int64) bool {
 		var h *header
 		h, _, err = s.probe(ctx, offset, cluster)
-		return err == nil && !h.history.Differs(history) && h.reached.Compare(after) > 0
+		return err == nil && (of.endedBefore(h) || !h.history.Differs(of.history) && h.reached.Compare(after) > 0)
 	}
 	low, high := s.First, below
 	for back := int64(1); !found; back *= 2 {
