@@ -7,7 +7,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/client"
 )
 
-// Each growth brings a full sync, while the lists and streams of both clusters' terms as primary go on changing.
+// The lists and streams of both clusters' terms as primary go on changing.
 func TestBothGrowBetweenSwitches(t *testing.T) {
 	play(t, 1, setup{partitions: [2]int{1, 1}}, func(d *drill) {
 		d.link(d.standby)
@@ -57,6 +57,7 @@ func TestTargetGrowsBehindARelay(t *testing.T) {
 func TestSourceGrowsBehindARelay(t *testing.T) {
 	play(t, 1, setup{mesh: true, partitions: [2]int{1, 2}}, func(d *drill) {
 		d.interruptLink()
+		d.primary.AllowFullSync = true
 		d.primary.Grow(d.T, 4)
 		pass(5 * time.Second)
 		d.work(120)

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -71,7 +70,12 @@ func (b *bridge) serve(client net.Conn) {
 		answer := b.exchange(broker, request)
 		if create, ok := asked.(*kmsg.CreateTopicsRequest); ok && create.ReadFrom(body) == nil && !create.ValidateOnly {
 			for _, topic := range create.Topics {
-				b.awaitTopic(broker, topic.Topic, true)
+				b.awaitPartitions(broker, topic.Topic, 1)
+			}
+		}
+		if add, ok := asked.(*kmsg.CreatePartitionsRequest); ok && add.ReadFrom(body) == nil && !add.ValidateOnly {
+			for _, topic := range add.Topics {
+				b.awaitPartitions(broker, topic.Topic, int(topic.Count))
 			}
 		}
 		client.Write(answer) // the next read fails, too
@@ -85,20 +89,30 @@ func (b *bridge) ask(broker net.Conn, request kmsg.Request) kmsg.Response {
 	return answer
 }
 
-// awaitTopic holds the clock until a topic is served, or gone. The broker answers before either is so.
-func (b *bridge) awaitTopic(broker net.Conn, topic string, served bool) {
-	request := &kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{
-		{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: -1}, {Partition: 1, Timestamp: -1}}},
-	}}
+// partitions counts those of a topic that the broker knows, and those that it serves.
+func (b *bridge) partitions(broker net.Conn, topic string) (known, served int) {
+	asked := kmsg.ListOffsetsRequestTopic{Topic: topic}
+	for n := range int32(16) {
+		asked.Partitions = append(asked.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: n, Timestamp: -1})
+	}
+	request := &kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{asked}}
 	const unknown = 3 // the error code for a topic or a partition that doesn't exist
-	for {
-		var codes []int16
-		for _, p := range b.ask(broker, request).(*kmsg.ListOffsetsResponse).Topics[0].Partitions {
-			if p.ErrorCode != unknown {
-				codes = append(codes, p.ErrorCode)
-			}
+	for _, p := range b.ask(broker, request).(*kmsg.ListOffsetsResponse).Topics[0].Partitions {
+		if p.ErrorCode != unknown {
+			known++
 		}
-		if served && slices.Equal(slices.Compact(codes), []int16{0}) || !served && codes == nil {
+		if p.ErrorCode == 0 {
+			served++
+		}
+	}
+	return known, served
+}
+
+// awaitPartitions holds the clock until a topic serves at least so many partitions, or with 0 until it is gone.
+// The broker answers before either is so.
+func (b *bridge) awaitPartitions(broker net.Conn, topic string, least int) {
+	for {
+		if known, served := b.partitions(broker, topic); known == served && served >= least && (least > 0 || known == 0) {
 			return
 		}
 	}
@@ -111,6 +125,6 @@ func (b *bridge) deleteLogs(cluster string, databases int) {
 	for db := range databases {
 		topic := b.topics[cluster] + ".log." + database.Name("default", db)
 		b.ask(broker, &kmsg.DeleteTopicsRequest{TopicNames: []string{topic}, TimeoutMillis: 60000})
-		b.awaitTopic(broker, topic, false)
+		b.awaitPartitions(broker, topic, 0)
 	}
 }

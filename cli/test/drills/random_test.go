@@ -42,6 +42,12 @@ func TestDrills(t *testing.T) {
 	t.Run("death after the commit", func(t *testing.T) {
 		play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 1}, failback: true}, (*drill).dieAfterCommit)
 	})
+	t.Run("two growths before the consumer", func(t *testing.T) {
+		play(t, 2, setup{broker: brokerOf(t), partitions: [2]int{2, 3}}, (*drill).growTwiceBeforeTheConsumer)
+	})
+	t.Run("growth without create", func(t *testing.T) {
+		play(t, 2, setup{broker: brokerOf(t), partitions: [2]int{1, 1}}, (*drill).growWithoutCreate)
+	})
 	first := testkit.Seed(t)
 	for i := range uint64(testkit.Rounds(t, 5)) {
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {

@@ -37,6 +37,8 @@ type Cluster struct {
 	Peers string
 	// Disk makes the stores miss. With it, the nodes have no cache of rows.
 	Disk *mem.Disk
+	// AllowFullSync lets Grow go on although links are stopped or behind.
+	AllowFullSync bool
 
 	store   *memmeta.Store
 	nodes   []*node

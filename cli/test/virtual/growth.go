@@ -18,12 +18,10 @@ import (
 	"github.com/zankv/zankv/cluster/placedriver/growth"
 )
 
-// Grow multiplies the partitions of Namespace. The cluster has no placement driver, so only that part of one runs.
-func (c *Cluster) Grow(t *testing.T, partitions int) {
-	t.Helper()
+// grower returns that part of a placement driver, because the cluster has none.
+func (c *Cluster) grower() (g *growth.Grower, disconnect func()) {
 	web := direct.HTTP(2, c.Host.Neighbour().Dial)
-	defer web.CloseIdleConnections()
-	g := growth.New(growth.Options{
+	return growth.New(growth.Options{
 		Meta: c.store, Office: c.store, Logger: c.Logger, Grown: func() {}, Settled: func(*meta.Placement) bool { return true },
 		Send: func(ctx context.Context, within time.Duration, n *meta.Node, r nodeapi.Request, answer any) error {
 			r.Address = nodeapi.Address(n)
@@ -36,14 +34,37 @@ func (c *Cluster) Grow(t *testing.T, partitions int) {
 			}
 			return json.Unmarshal(a.Body, answer)
 		},
-	})
+	}), web.CloseIdleConnections
+}
+
+func (c *Cluster) order(partitions int) growth.Order {
+	return growth.Order{Namespace: Namespace, Partitions: partitions, AllowSpanning: true, AllowFullSync: c.AllowFullSync}
+}
+
+// Obstacles describes those that the dry run of a growth finds.
+func (c *Cluster) Obstacles(t *testing.T, partitions int) string {
+	t.Helper()
+	g, disconnect := c.grower()
+	defer disconnect()
+	o := c.order(partitions)
+	o.DryRun = true
+	r, err := g.Order(t.Context(), o)
+	must(t, err)
+	return fmt.Sprint(r.Obstacles)
+}
+
+// Grow multiplies the partitions of Namespace.
+func (c *Cluster) Grow(t *testing.T, partitions int) {
+	t.Helper()
+	g, disconnect := c.grower()
+	defer disconnect()
 	var running sync.WaitGroup
 	defer running.Wait()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	running.Go(func() { g.Run(ctx) })
 	testkit.Await(t, "the growth", func() error {
-		r, err := g.Order(ctx, growth.Order{Namespace: Namespace, Partitions: partitions, AllowSpanning: true})
+		r, err := g.Order(ctx, c.order(partitions))
 		if err == nil && r.From != partitions {
 			err = fmt.Errorf("%+v, %+v", r, g.Status(&c.store.View().Namespaces[Namespace].Namespace))
 		}

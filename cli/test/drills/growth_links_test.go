@@ -1,0 +1,138 @@
+package drills
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// fullSyncs counts those that the syncers have begun.
+func (d *drill) fullSyncs() int {
+	return strings.Count(d.story.String(), "replay: a full sync follows")
+}
+
+// settleLinks returns a function that fails if there was a full sync since.
+func (d *drill) settleLinks() (noFullSync func()) {
+	d.work(60)
+	d.catchUp()
+	before := d.fullSyncs()
+	return func() {
+		d.Helper()
+		if n := d.fullSyncs() - before; n != 0 || before == 0 {
+			d.Fatalf("%d full syncs after the first %d", n, before)
+		}
+	}
+}
+
+// awaitObstacle waits until the dry run of a growth names an obstacle.
+func (d *drill) awaitObstacle(c *cluster, text string) {
+	d.Helper()
+	d.await(time.Minute, func() error {
+		if all := c.Obstacles(d.T, 2*c.Partitions); !strings.Contains(all, text) {
+			return fmt.Errorf("the obstacles lack %q: %s", text, all)
+		}
+		return nil
+	})
+}
+
+// With 100 ms for a round trip, clients pause for less than two seconds, and the standby never shows half a
+// transaction.
+func TestLinksContinueAfterAGrowth(t *testing.T) {
+	play(t, 1, setup{partitions: [2]int{1, 3}, delay: 50 * time.Millisecond, large: []string{"dc-a"}}, func(d *drill) {
+		d.link(d.standby)
+		noFullSync := d.settleLinks()
+		ctx, stop := context.WithCancel(d.ctx)
+		var longest time.Duration
+		var transfers sync.WaitGroup
+		defer transfers.Wait()
+		defer stop()
+		a, b := d.primary.Client(0), d.standby.Client(0)
+		transfers.Go(func() {
+			for ; ctx.Err() == nil && !d.Failed(); pass(20 * time.Millisecond) {
+				began := time.Now()
+				_, err := a.TxPipelined(d.ctx, func(p redis.Pipeliner) error {
+					p.Incr(d.ctx, "a:{t}")
+					return p.Incr(d.ctx, "z:{t}").Err()
+				})
+				longest = max(longest, time.Since(began))
+				if both, failed := b.MGet(d.ctx, "a:{t}", "z:{t}").Result(); err != nil || failed != nil || both[0] != both[1] {
+					d.Errorf("%v, and the standby has %v, %v", err, both, failed)
+				}
+			}
+		})
+		for _, c := range []*cluster{d.primary, d.standby, d.primary} {
+			c.Grow(d.T, 2*c.Partitions)
+			d.work(40)
+		}
+		stop()
+		transfers.Wait()
+		d.catchUp()
+		d.verify()
+		if noFullSync(); longest >= 2*time.Second || a.Get(d.ctx, "a:{t}").Val() != b.Get(d.ctx, "a:{t}").Val() {
+			d.Fatalf("the longest pause was %v, or transfers are missing", longest)
+		}
+		d.Log("the longest pause:", longest)
+	})
+}
+
+func TestStoppedLinkIsAnObstacle(t *testing.T) {
+	play(t, 1, setup{partitions: [2]int{1, 2}}, func(d *drill) {
+		d.settleLinks()
+		before := d.fullSyncs()
+		d.unlink(d.primary)
+		d.work(40)
+		d.awaitObstacle(d.primary, "no syncer runs it")
+		d.primary.AllowFullSync = true
+		d.primary.Grow(d.T, 2)
+		d.link(d.primary)
+		if d.verify(); d.fullSyncs() == before {
+			d.Fatal("the standby got the last changes without a full sync")
+		}
+	})
+}
+
+// growTwiceBeforeTheConsumer lets the source die with three generations of partitions in the topic.
+func (d *drill) growTwiceBeforeTheConsumer() {
+	noFullSync := d.settleLinks()
+	syncers := d.syncers[d.primary.ID]
+	syncers[1].end()
+	for range 2 {
+		d.work(40)
+		d.primary.Grow(d.T, 2*d.primary.Partitions)
+	}
+	d.work(40)
+	pass(20 * time.Second)
+	d.stop(d.primary)
+	syncers[0].end()
+	failover := "zankv-repair failover --to " + d.standby.GRPC
+	if p := d.run(failover+" --dry-run", 3); !strings.Contains(p.String(), "hasn't come as far as the source's growth") {
+		d.Fatalf("failover doesn't name the backlog: %s", p)
+	}
+	d.spawn(syncers[1].line)
+	d.await(time.Minute, func() error { return d.differences(d.standby) })
+	noFullSync()
+	pass(5 * time.Second)
+	d.run(failover)
+}
+
+// growWithoutCreate has a producer that may not add partitions, and then one that may.
+func (d *drill) growWithoutCreate() {
+	noFullSync := d.settleLinks()
+	producer := d.syncers[d.primary.ID][0]
+	producer.end()
+	limited := d.spawn(producer.line + "?create=false --redefine")
+	d.primary.AllowFullSync = true
+	d.awaitObstacle(d.primary, "can't add partitions to topic")
+	limited.end()
+	d.spawn(producer.line + " --redefine")
+	d.primary.AllowFullSync = false
+	d.primary.Grow(d.T, 2*d.primary.Partitions)
+	d.work(40)
+	d.verify()
+	noFullSync()
+}
