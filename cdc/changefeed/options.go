@@ -76,6 +76,7 @@ func (s *Spec) FittingRunner() string {
 		{"all-databases", s.AllDatabases}, {"parent", s.Parent != ""},
 		{"plain-keys", s.PlainKeys}, {"tables", s.ByTable()}, {"heartbeats", s.HeartbeatsApart()},
 		{"state-lines", s.Records == States && !s.Keyed()}, {"takeover", s.Takeover != nil}, {"on-gap", s.OnGap == GapFail},
+		{"layout", s.OnGrowth == KeepPartitions || len(s.Layout) > 0},
 	} {
 		if o.set {
 			options = append(options, o.name)

@@ -13,7 +13,7 @@ type Target struct {
 	Cluster    string
 	Partition  uint32
 	Partitions uint32 // number of the namespace's partitions
-	// Lineage is nil unless the namespace has grown since the changefeed was created.
+	// Lineage is nil unless the namespace has grown since the changefeed's stream began.
 	Lineage *Lineage
 	// Epoch is that of the owner's claim.
 	Epoch uint64
@@ -103,6 +103,9 @@ type Resume struct {
 	// Expired says that nothing is Known because the sink's retention removed everything. Otherwise
 	// a sink that had acknowledged events and holds none has lost them.
 	Expired bool
+	// Inherits says that nothing is Known, and that the sink's readers keep the keys of the partition's ancestors.
+	// So a growth needs no snapshot.
+	Inherits bool
 	// Store identifies the store that holds the stream, such as a topic by its id. If it changes
 	// under the same URI, the store was deleted and created again. It is "" if the sink can't tell.
 	Store string

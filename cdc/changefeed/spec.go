@@ -75,6 +75,11 @@ type Spec struct {
 	Large Large `json:"large,omitempty"`
 	// Partitioner chooses the partition of a record of States in a Kafka topic.
 	Partitioner Partitioner `json:"partitioner,omitempty"`
+	// OnGrowth is the operator's choice for a Kafka topic of Changes.
+	OnGrowth OnGrowth `json:"on_growth,omitempty"`
+	// Layout has, by namespace, the number of Kafka partitions that a topic keeps: see KeepsPartitions. For other
+	// namespaces that is the number of their partitions when their changefeed was created.
+	Layout map[string]uint32 `json:"layout,omitempty"`
 	// Masks hide parts of the values in records of States. MaskKey is the secret of their hashes.
 	// Whoever knows it can test guesses, so the admin service doesn't show it.
 	Masks   []Mask `json:"masks,omitempty"`
@@ -226,6 +231,7 @@ func (s *Spec) Validate() error {
 	}
 	for _, check := range []func() error{
 		s.validateRecords, s.validateOptions, s.validateDatabases, s.validateTakeover, s.validateOnGap, s.Filter.validate,
+		s.validateLayout,
 	} {
 		if err := check(); err != nil {
 			return err

@@ -30,6 +30,7 @@ func specToPB(s *changefeed.Spec) *adminpb.Spec {
 		Records: string(s.Records), Schemas: s.Schemas, Large: string(s.Large), Partitioner: string(s.Partitioner), Masks: masksToPB(s.Masks),
 		OldValue: s.OldValue, PlainKeys: s.PlainKeys, Handover: s.Handover, Takeover: takeoverToPB(s.Takeover),
 		AllDatabases: s.AllDatabases, Parent: s.Parent, OnGap: string(s.OnGap), GapsAccepted: s.GapsAccepted,
+		OnGrowth: string(s.OnGrowth), Layout: s.Layout,
 	}
 }
 
@@ -44,6 +45,7 @@ func specFromPB(s *adminpb.Spec) changefeed.Spec {
 		Handover: s.GetHandover(), Takeover: takeoverFromPB(s.GetTakeover()),
 		AllDatabases: s.GetAllDatabases(), Parent: s.GetParent(),
 		OnGap: changefeed.OnGap(s.GetOnGap()), GapsAccepted: s.GetGapsAccepted(),
+		OnGrowth: changefeed.OnGrowth(s.GetOnGrowth()), Layout: s.GetLayout(),
 	}
 }
 
@@ -196,6 +198,7 @@ type Change struct {
 	Digests, AllDatabases, Handover    *bool
 	BandwidthBytes                     *int64
 	OnGap                              *changefeed.OnGap
+	OnGrowth                           *changefeed.OnGrowth
 	// GapsAccepted accepts the gaps that were found up to this time.
 	GapsAccepted int64
 	// Generation is the generation that the definition must have; 0 accepts any.
@@ -209,6 +212,7 @@ func (c *Change) toPB(id string) *adminpb.UpdateRequest {
 		Id: id, SinkUri: c.SinkURI, From: c.From, To: c.To, Archive: c.Archive, Digests: c.Digests, BandwidthBytes: c.BandwidthBytes, Runner: c.Runner,
 		Format: (*string)(c.Format), Heartbeat: (*int64)(c.Heartbeat), Generation: c.Generation, Restart: c.Restart,
 		AllDatabases: c.AllDatabases, Handover: c.Handover, OnGap: (*string)(c.OnGap), GapsAccepted: c.GapsAccepted,
+		OnGrowth: (*string)(c.OnGrowth),
 	}
 	if c.Filter != nil {
 		r.Filter = filterToPB(c.Filter)
@@ -255,6 +259,12 @@ func changed(s changefeed.Spec, r *adminpb.UpdateRequest) (_ changefeed.Spec, be
 	}
 	if r.OnGap != nil {
 		s.OnGap = changefeed.OnGap(*r.OnGap)
+	}
+	if !s.Keyed() {
+		s.OnGrowth, s.Layout = "", nil
+	}
+	if r.OnGrowth != nil {
+		s.OnGrowth = changefeed.OnGrowth(*r.OnGrowth)
 	}
 	s.GapsAccepted = max(s.GapsAccepted, r.GapsAccepted)
 	return s, beside

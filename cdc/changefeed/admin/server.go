@@ -32,6 +32,8 @@ type Options struct {
 	Databases func(namespace string) []int
 	// LocalDeletion reports whether a namespace's feed lacks the removals of expired keys. nil: none does.
 	LocalDeletion func(namespace string) bool
+	// Growing reports whether a namespace's growth is ordered. nil: none is.
+	Growing func(namespace string) bool
 	// Sinks maps a URI's scheme to the function that checks such a sink's definition.
 	Sinks map[string]func(ctx context.Context, s *changefeed.Spec) error
 	// Open opens the sinks by scheme, to try a new changefeed's. nil: they aren't tried.
@@ -105,6 +107,9 @@ func (s *Server) choose(ctx context.Context, spec *changefeed.Spec) {
 	known := spec.Runner == changefeed.RunByNodes || spec.Runner == spec.FittingRunner()
 	if spec.Records == "" && spec.FittingRecords() == changefeed.States {
 		spec.Records = changefeed.States
+	}
+	if spec.Takeover == nil { // the stream is new
+		spec.Layout = nil
 	}
 	if known { // otherwise a newer client named options that didn't arrive
 		spec.Runner = spec.FittingRunner()
@@ -247,6 +252,10 @@ func (s *Server) Update(ctx context.Context, r *adminpb.UpdateRequest) (*adminpb
 		if !isWebhook(old.SinkURI) || bodyFormat(old.SinkURI) == "array" {
 			next.SinkURI = withArrayBody(next.SinkURI)
 		}
+		topics := layouts{&s.opts}
+		if err := topics.choose(&old, &next); err != nil {
+			return old, err
+		}
 		if next.Runner == old.Runner && old.Runner == old.FittingRunner() {
 			next.Runner = next.FittingRunner() // another topic may need it
 		}
@@ -259,6 +268,7 @@ func (s *Server) Update(ctx context.Context, r *adminpb.UpdateRequest) (*adminpb
 		}
 		err := s.validate(ctx, &look)
 		if err == nil && look.SinkURI != old.SinkURI {
+			look.Layout = topics.inUse(&old)
 			_, err = s.admitSink(ctx, &look)
 		}
 		return next, err

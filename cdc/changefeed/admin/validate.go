@@ -37,6 +37,9 @@ func (s *Server) validate(ctx context.Context, spec *changefeed.Spec) error {
 	if err := validatePlaces("takeover", spec.Start(), partitions, validateFrom); err != nil {
 		return failure(Invalid, "%v", err)
 	}
+	if err := validateLayout(spec, partitions); err != nil {
+		return err
+	}
 	if spec.Records == changefeed.States && s.opts.LocalDeletion != nil && s.opts.LocalDeletion(spec.Namespace) {
 		return failure(Invalid, "changefeed %s: namespace %s has expiration_policy local_deletion, so records of state "+
 			"would never tell that an expired key is gone: use --records changes, and drop keys by their expire_at",

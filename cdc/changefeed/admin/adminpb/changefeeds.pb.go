@@ -108,8 +108,10 @@ type Spec struct {
 	Takeover       *Takeover              `protobuf:"bytes,24,opt,name=takeover,proto3" json:"takeover,omitempty"`
 	OnGap          string                 `protobuf:"bytes,25,opt,name=on_gap,json=onGap,proto3" json:"on_gap,omitempty"` // snapshot or fail; empty: snapshot
 	GapsAccepted   int64                  `protobuf:"varint,26,opt,name=gaps_accepted,json=gapsAccepted,proto3" json:"gaps_accepted,omitempty"`
-	AllDatabases   bool                   `protobuf:"varint,40,opt,name=all_databases,json=allDatabases,proto3" json:"all_databases,omitempty"` // the cluster keeps a child changefeed for each further database
-	Parent         string                 `protobuf:"bytes,41,opt,name=parent,proto3" json:"parent,omitempty"`                                  // set by the server: the changefeed that this one is a child of
+	OnGrowth       string                 `protobuf:"bytes,27,opt,name=on_growth,json=onGrowth,proto3" json:"on_growth,omitempty"`                                                        // keep or add; empty: nobody has chosen
+	Layout         map[string]uint32      `protobuf:"bytes,28,rep,name=layout,proto3" json:"layout,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // Create ignores it without a takeover
+	AllDatabases   bool                   `protobuf:"varint,40,opt,name=all_databases,json=allDatabases,proto3" json:"all_databases,omitempty"`                                           // the cluster keeps a child changefeed for each further database
+	Parent         string                 `protobuf:"bytes,41,opt,name=parent,proto3" json:"parent,omitempty"`                                                                            // set by the server: the changefeed that this one is a child of
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -324,6 +326,20 @@ func (x *Spec) GetGapsAccepted() int64 {
 		return x.GapsAccepted
 	}
 	return 0
+}
+
+func (x *Spec) GetOnGrowth() string {
+	if x != nil {
+		return x.OnGrowth
+	}
+	return ""
+}
+
+func (x *Spec) GetLayout() map[string]uint32 {
+	if x != nil {
+		return x.Layout
+	}
+	return nil
 }
 
 func (x *Spec) GetAllDatabases() bool {
@@ -1226,6 +1242,7 @@ type UpdateRequest struct {
 	Handover      *bool   `protobuf:"varint,14,opt,name=handover,proto3,oneof" json:"handover,omitempty"`                       // nodes that don't know the field ignore it
 	OnGap         *string `protobuf:"bytes,15,opt,name=on_gap,json=onGap,proto3,oneof" json:"on_gap,omitempty"`                 // likewise
 	GapsAccepted  int64   `protobuf:"varint,16,opt,name=gaps_accepted,json=gapsAccepted,proto3" json:"gaps_accepted,omitempty"` // likewise; accepts the gaps that were found up to this time
+	OnGrowth      *string `protobuf:"bytes,17,opt,name=on_growth,json=onGrowth,proto3,oneof" json:"on_growth,omitempty"`        // likewise
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1377,6 +1394,13 @@ func (x *UpdateRequest) GetGapsAccepted() int64 {
 		return x.GapsAccepted
 	}
 	return 0
+}
+
+func (x *UpdateRequest) GetOnGrowth() string {
+	if x != nil && x.OnGrowth != nil {
+		return *x.OnGrowth
+	}
+	return ""
 }
 
 type PauseRequest struct {
@@ -1773,7 +1797,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\x11changefeeds.proto\x12\x13zankv.changefeed.v1\"4\n" +
 	"\bPosition\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\xce\x06\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\xe5\a\n" +
 	"\x04Spec\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x19\n" +
@@ -1804,9 +1828,14 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\bhandover\x18\x17 \x01(\bR\bhandover\x129\n" +
 	"\btakeover\x18\x18 \x01(\v2\x1d.zankv.changefeed.v1.TakeoverR\btakeover\x12\x15\n" +
 	"\x06on_gap\x18\x19 \x01(\tR\x05onGap\x12#\n" +
-	"\rgaps_accepted\x18\x1a \x01(\x03R\fgapsAccepted\x12#\n" +
+	"\rgaps_accepted\x18\x1a \x01(\x03R\fgapsAccepted\x12\x1b\n" +
+	"\ton_growth\x18\x1b \x01(\tR\bonGrowth\x12=\n" +
+	"\x06layout\x18\x1c \x03(\v2%.zankv.changefeed.v1.Spec.LayoutEntryR\x06layout\x12#\n" +
 	"\rall_databases\x18( \x01(\bR\fallDatabases\x12\x16\n" +
-	"\x06parent\x18) \x01(\tR\x06parent\"\xb2\x01\n" +
+	"\x06parent\x18) \x01(\tR\x06parent\x1a9\n" +
+	"\vLayoutEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xb2\x01\n" +
 	"\bTakeover\x12\x18\n" +
 	"\afounder\x18\x01 \x01(\tR\afounder\x12\x12\n" +
 	"\x04turn\x18\x02 \x01(\x04R\x04turn\x12>\n" +
@@ -1894,7 +1923,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\x0eheadroom_bytes\x18\x10 \x01(\x03R\rheadroomBytes\x12,\n" +
 	"\x12round_trip_seconds\x18\x11 \x01(\x01R\x10roundTripSeconds\">\n" +
 	"\rCreateRequest\x12-\n" +
-	"\x04spec\x18\x01 \x01(\v2\x19.zankv.changefeed.v1.SpecR\x04spec\"\xc8\x05\n" +
+	"\x04spec\x18\x01 \x01(\v2\x19.zankv.changefeed.v1.SpecR\x04spec\"\xf8\x05\n" +
 	"\rUpdateRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\bsink_uri\x18\x02 \x01(\tH\x00R\asinkUri\x88\x01\x01\x12\x17\n" +
@@ -1916,7 +1945,8 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\bhandover\x18\x0e \x01(\bH\n" +
 	"R\bhandover\x88\x01\x01\x12\x1a\n" +
 	"\x06on_gap\x18\x0f \x01(\tH\vR\x05onGap\x88\x01\x01\x12#\n" +
-	"\rgaps_accepted\x18\x10 \x01(\x03R\fgapsAcceptedB\v\n" +
+	"\rgaps_accepted\x18\x10 \x01(\x03R\fgapsAccepted\x12 \n" +
+	"\ton_growth\x18\x11 \x01(\tH\fR\bonGrowth\x88\x01\x01B\v\n" +
 	"\t_sink_uriB\a\n" +
 	"\x05_fromB\x05\n" +
 	"\x03_toB\t\n" +
@@ -1931,7 +1961,9 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\a_runnerB\x10\n" +
 	"\x0e_all_databasesB\v\n" +
 	"\t_handoverB\t\n" +
-	"\a_on_gap\">\n" +
+	"\a_on_gapB\f\n" +
+	"\n" +
+	"_on_growth\">\n" +
 	"\fPauseRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -1981,7 +2013,7 @@ func file_changefeeds_proto_rawDescGZIP() []byte {
 	return file_changefeeds_proto_rawDescData
 }
 
-var file_changefeeds_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_changefeeds_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_changefeeds_proto_goTypes = []any{
 	(*Position)(nil),             // 0: zankv.changefeed.v1.Position
 	(*Spec)(nil),                 // 1: zankv.changefeed.v1.Spec
@@ -2004,47 +2036,49 @@ var file_changefeeds_proto_goTypes = []any{
 	(*ListResponse)(nil),         // 18: zankv.changefeed.v1.ListResponse
 	(*GetRequest)(nil),           // 19: zankv.changefeed.v1.GetRequest
 	(*SetCheckpointRequest)(nil), // 20: zankv.changefeed.v1.SetCheckpointRequest
-	nil,                          // 21: zankv.changefeed.v1.Takeover.AfterEntry
+	nil,                          // 21: zankv.changefeed.v1.Spec.LayoutEntry
+	nil,                          // 22: zankv.changefeed.v1.Takeover.AfterEntry
 }
 var file_changefeeds_proto_depIdxs = []int32{
 	4,  // 0: zankv.changefeed.v1.Spec.filter:type_name -> zankv.changefeed.v1.Filter
 	3,  // 1: zankv.changefeed.v1.Spec.masks:type_name -> zankv.changefeed.v1.Mask
 	2,  // 2: zankv.changefeed.v1.Spec.takeover:type_name -> zankv.changefeed.v1.Takeover
-	21, // 3: zankv.changefeed.v1.Takeover.after:type_name -> zankv.changefeed.v1.Takeover.AfterEntry
-	1,  // 4: zankv.changefeed.v1.Changefeed.spec:type_name -> zankv.changefeed.v1.Spec
-	6,  // 5: zankv.changefeed.v1.Changefeed.begun:type_name -> zankv.changefeed.v1.Partition
-	7,  // 6: zankv.changefeed.v1.Partition.progress:type_name -> zankv.changefeed.v1.Progress
-	0,  // 7: zankv.changefeed.v1.Progress.position:type_name -> zankv.changefeed.v1.Position
-	9,  // 8: zankv.changefeed.v1.Progress.trouble:type_name -> zankv.changefeed.v1.Trouble
-	10, // 9: zankv.changefeed.v1.Progress.figures:type_name -> zankv.changefeed.v1.Figures
-	8,  // 10: zankv.changefeed.v1.Progress.gap:type_name -> zankv.changefeed.v1.Gap
-	0,  // 11: zankv.changefeed.v1.Gap.after:type_name -> zankv.changefeed.v1.Position
-	0,  // 12: zankv.changefeed.v1.Gap.through:type_name -> zankv.changefeed.v1.Position
-	0,  // 13: zankv.changefeed.v1.Gap.last_after:type_name -> zankv.changefeed.v1.Position
-	1,  // 14: zankv.changefeed.v1.CreateRequest.spec:type_name -> zankv.changefeed.v1.Spec
-	4,  // 15: zankv.changefeed.v1.UpdateRequest.filter:type_name -> zankv.changefeed.v1.Filter
-	5,  // 16: zankv.changefeed.v1.ListResponse.changefeeds:type_name -> zankv.changefeed.v1.Changefeed
-	11, // 17: zankv.changefeed.v1.Changefeeds.Create:input_type -> zankv.changefeed.v1.CreateRequest
-	12, // 18: zankv.changefeed.v1.Changefeeds.Update:input_type -> zankv.changefeed.v1.UpdateRequest
-	13, // 19: zankv.changefeed.v1.Changefeeds.Pause:input_type -> zankv.changefeed.v1.PauseRequest
-	14, // 20: zankv.changefeed.v1.Changefeeds.Resume:input_type -> zankv.changefeed.v1.ResumeRequest
-	15, // 21: zankv.changefeed.v1.Changefeeds.Remove:input_type -> zankv.changefeed.v1.RemoveRequest
-	17, // 22: zankv.changefeed.v1.Changefeeds.List:input_type -> zankv.changefeed.v1.ListRequest
-	19, // 23: zankv.changefeed.v1.Changefeeds.Get:input_type -> zankv.changefeed.v1.GetRequest
-	20, // 24: zankv.changefeed.v1.Changefeeds.SetCheckpoint:input_type -> zankv.changefeed.v1.SetCheckpointRequest
-	5,  // 25: zankv.changefeed.v1.Changefeeds.Create:output_type -> zankv.changefeed.v1.Changefeed
-	5,  // 26: zankv.changefeed.v1.Changefeeds.Update:output_type -> zankv.changefeed.v1.Changefeed
-	5,  // 27: zankv.changefeed.v1.Changefeeds.Pause:output_type -> zankv.changefeed.v1.Changefeed
-	5,  // 28: zankv.changefeed.v1.Changefeeds.Resume:output_type -> zankv.changefeed.v1.Changefeed
-	16, // 29: zankv.changefeed.v1.Changefeeds.Remove:output_type -> zankv.changefeed.v1.RemoveResponse
-	18, // 30: zankv.changefeed.v1.Changefeeds.List:output_type -> zankv.changefeed.v1.ListResponse
-	5,  // 31: zankv.changefeed.v1.Changefeeds.Get:output_type -> zankv.changefeed.v1.Changefeed
-	5,  // 32: zankv.changefeed.v1.Changefeeds.SetCheckpoint:output_type -> zankv.changefeed.v1.Changefeed
-	25, // [25:33] is the sub-list for method output_type
-	17, // [17:25] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	21, // 3: zankv.changefeed.v1.Spec.layout:type_name -> zankv.changefeed.v1.Spec.LayoutEntry
+	22, // 4: zankv.changefeed.v1.Takeover.after:type_name -> zankv.changefeed.v1.Takeover.AfterEntry
+	1,  // 5: zankv.changefeed.v1.Changefeed.spec:type_name -> zankv.changefeed.v1.Spec
+	6,  // 6: zankv.changefeed.v1.Changefeed.begun:type_name -> zankv.changefeed.v1.Partition
+	7,  // 7: zankv.changefeed.v1.Partition.progress:type_name -> zankv.changefeed.v1.Progress
+	0,  // 8: zankv.changefeed.v1.Progress.position:type_name -> zankv.changefeed.v1.Position
+	9,  // 9: zankv.changefeed.v1.Progress.trouble:type_name -> zankv.changefeed.v1.Trouble
+	10, // 10: zankv.changefeed.v1.Progress.figures:type_name -> zankv.changefeed.v1.Figures
+	8,  // 11: zankv.changefeed.v1.Progress.gap:type_name -> zankv.changefeed.v1.Gap
+	0,  // 12: zankv.changefeed.v1.Gap.after:type_name -> zankv.changefeed.v1.Position
+	0,  // 13: zankv.changefeed.v1.Gap.through:type_name -> zankv.changefeed.v1.Position
+	0,  // 14: zankv.changefeed.v1.Gap.last_after:type_name -> zankv.changefeed.v1.Position
+	1,  // 15: zankv.changefeed.v1.CreateRequest.spec:type_name -> zankv.changefeed.v1.Spec
+	4,  // 16: zankv.changefeed.v1.UpdateRequest.filter:type_name -> zankv.changefeed.v1.Filter
+	5,  // 17: zankv.changefeed.v1.ListResponse.changefeeds:type_name -> zankv.changefeed.v1.Changefeed
+	11, // 18: zankv.changefeed.v1.Changefeeds.Create:input_type -> zankv.changefeed.v1.CreateRequest
+	12, // 19: zankv.changefeed.v1.Changefeeds.Update:input_type -> zankv.changefeed.v1.UpdateRequest
+	13, // 20: zankv.changefeed.v1.Changefeeds.Pause:input_type -> zankv.changefeed.v1.PauseRequest
+	14, // 21: zankv.changefeed.v1.Changefeeds.Resume:input_type -> zankv.changefeed.v1.ResumeRequest
+	15, // 22: zankv.changefeed.v1.Changefeeds.Remove:input_type -> zankv.changefeed.v1.RemoveRequest
+	17, // 23: zankv.changefeed.v1.Changefeeds.List:input_type -> zankv.changefeed.v1.ListRequest
+	19, // 24: zankv.changefeed.v1.Changefeeds.Get:input_type -> zankv.changefeed.v1.GetRequest
+	20, // 25: zankv.changefeed.v1.Changefeeds.SetCheckpoint:input_type -> zankv.changefeed.v1.SetCheckpointRequest
+	5,  // 26: zankv.changefeed.v1.Changefeeds.Create:output_type -> zankv.changefeed.v1.Changefeed
+	5,  // 27: zankv.changefeed.v1.Changefeeds.Update:output_type -> zankv.changefeed.v1.Changefeed
+	5,  // 28: zankv.changefeed.v1.Changefeeds.Pause:output_type -> zankv.changefeed.v1.Changefeed
+	5,  // 29: zankv.changefeed.v1.Changefeeds.Resume:output_type -> zankv.changefeed.v1.Changefeed
+	16, // 30: zankv.changefeed.v1.Changefeeds.Remove:output_type -> zankv.changefeed.v1.RemoveResponse
+	18, // 31: zankv.changefeed.v1.Changefeeds.List:output_type -> zankv.changefeed.v1.ListResponse
+	5,  // 32: zankv.changefeed.v1.Changefeeds.Get:output_type -> zankv.changefeed.v1.Changefeed
+	5,  // 33: zankv.changefeed.v1.Changefeeds.SetCheckpoint:output_type -> zankv.changefeed.v1.Changefeed
+	26, // [26:34] is the sub-list for method output_type
+	18, // [18:26] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_changefeeds_proto_init() }
@@ -2059,7 +2093,7 @@ func file_changefeeds_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_changefeeds_proto_rawDesc), len(file_changefeeds_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
