@@ -6,14 +6,18 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
 )
 
+// tryPerPartition allows for sinks that are asked about each partition.
+const tryPerPartition = 20 * time.Millisecond
+
 // CheckGrowth returns why a changefeed's sink can't take more partitions of its namespace, and what to do. The reason
 // is "" if it can.
 func (s *Server) CheckGrowth(ctx context.Context, spec *changefeed.Spec, partitions uint32) (reason, remedy string) {
-	ctx, cancel := context.WithTimeout(ctx, tryWithin)
+	ctx, cancel := context.WithTimeout(ctx, tryWithin+time.Duration(partitions)*tryPerPartition)
 	defer cancel()
 	cluster := s.opts.Source.Cluster()
 	err := s.withSink(spec, func(sink changefeed.Sink, before uint32) error {
@@ -26,8 +30,11 @@ func (s *Server) CheckGrowth(ctx context.Context, spec *changefeed.Spec, partiti
 				}
 			}
 		}
-		if growing, ok := sink.(changefeed.GrowingSink); ok {
-			return growing.CheckGrowth(ctx, cluster, spec.Namespace, partitions)
+		switch sink := sink.(type) {
+		case changefeed.GrowingSink:
+			return sink.CheckGrowth(ctx, cluster, spec.Namespace, partitions)
+		case changefeed.RemoteSink:
+			return sink.Check(ctx, cluster, spec.Namespace, partitions)
 		}
 		return nil
 	})

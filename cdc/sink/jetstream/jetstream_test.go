@@ -262,3 +262,24 @@ func TestErrorsNameTheCause(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckGrowth(t *testing.T) {
+	uri := start(t, storing(t)).ClientURL()
+	js := client(t, uri)
+	_, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "s", Subjects: []string{"s.0"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, create := range []bool{true, false} {
+		s, err := New(&changefeed.Spec{ID: "f", SinkURI: fmt.Sprint(uri, "/s.{partition}?create=", create)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := s.CheckGrowth(t.Context(), "dc-a", "default", 2); (err == nil) != create {
+			t.Errorf("create=%t: got %v", create, err)
+		}
+		if _, err := js.StreamNameBySubject(t.Context(), "s.1"); !isMissing(err) {
+			t.Errorf("the check has created a stream: %v", err)
+		}
+	}
+}

@@ -23,6 +23,7 @@ type Sink struct {
 var (
 	_ changefeed.Sink          = (*Sink)(nil)
 	_ changefeed.RemoteSink    = (*Sink)(nil)
+	_ changefeed.GrowingSink   = (*Sink)(nil)
 	_ changefeed.ExclusiveSink = (*Sink)(nil)
 )
 
@@ -45,6 +46,47 @@ func (s *Sink) Close() error { return nil }
 
 // Check connects, and finds or creates the streams.
 func (s *Sink) Check(ctx context.Context, cluster, namespace string, partitions uint32) error {
+	return s.eachSubject(ctx, cluster, namespace, partitions, func(l *link, subject string) error {
+		return s.checkStream(ctx, l, subject)
+	})
+}
+
+// CheckGrowth implements changefeed.GrowingSink. It creates no stream.
+func (s *Sink) CheckGrowth(ctx context.Context, cluster, namespace string, partitions uint32) error {
+	var account *jetstream.AccountInfo
+	return s.eachSubject(ctx, cluster, namespace, partitions, func(l *link, subject string) error {
+		_, err := l.js.StreamNameBySubject(ctx, subject)
+		switch {
+		case err == nil:
+			return s.checkStream(ctx, l, subject)
+		case !s.config.Create || !isMissing(err):
+			return err
+		case account == nil:
+			if account, err = l.js.AccountInfo(ctx); err != nil {
+				return err
+			}
+		}
+		if account.Streams++; account.Limits.MaxStreams > 0 && account.Streams > account.Limits.MaxStreams {
+			return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkStorage,
+				What:   "subject " + subject + " needs a stream, which exceeds the limit of the NATS account",
+				Action: "Raise the account's max_streams."}
+		}
+		return nil
+	})
+}
+
+func (s *Sink) checkStream(ctx context.Context, l *link, subject string) error {
+	stream, err := s.stream(ctx, l, subject)
+	if err != nil {
+		return err
+	}
+	return checkRetention(&stream.CachedInfo().Config)
+}
+
+// eachSubject connects, and calls check for each partition's subject until it fails.
+func (s *Sink) eachSubject(ctx context.Context, cluster, namespace string, partitions uint32,
+	check func(l *link, subject string) error,
+) error {
 	l, err := s.connect(ctx)
 	if err != nil {
 		return problem(err, "no connection to NATS")
@@ -55,12 +97,8 @@ func (s *Sink) Check(ctx context.Context, cluster, namespace string, partitions 
 		if err != nil {
 			return misconfigured(err)
 		}
-		stream, err := s.stream(ctx, l, subject)
-		if err != nil {
+		if err := check(l, subject); err != nil {
 			return problem(l.explain(err), "subject "+subject+" of NATS can't be used")
-		}
-		if err := checkRetention(&stream.CachedInfo().Config); err != nil {
-			return err
 		}
 	}
 	return nil
