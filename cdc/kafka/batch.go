@@ -94,6 +94,9 @@ type recordEncoder struct {
 	compacted      bool
 	fenceKey       string
 	headers        []byte // scratch
+
+	commonHeaders int    // number of the headers in common
+	keySuffix     string // see identity.keySuffix
 }
 
 const (
@@ -107,11 +110,17 @@ const (
 )
 
 func newRecordEncoder(id identity, compacted bool) *recordEncoder {
-	e := &recordEncoder{compacted: compacted, fenceKey: cmp.Or(id.fence, reservedKey(typeFence))}
+	e := &recordEncoder{compacted: compacted, keySuffix: id.keySuffix(), commonHeaders: commonHeaders}
+	e.fenceKey = cmp.Or(id.fence, reservedKey(typeFence)+e.keySuffix)
 	e.common = appendHeader(e.common, HeaderCluster, id.cluster)
 	e.common = appendHeader(e.common, HeaderNamespace, id.namespace)
 	e.common = appendHeader(e.common, HeaderPartition, strconv.FormatUint(uint64(id.partition), 10))
 	e.common = appendHeader(e.common, HeaderFormat, id.format)
+	if id.partitions != 0 {
+		e.common = appendHeader(e.common, HeaderPartitions, strconv.FormatUint(uint64(id.partitions), 10))
+		e.common = appendHeader(e.common, HeaderPartitionHash, id.hash)
+		e.commonHeaders += 2
+	}
 	e.closing = appendHeader(e.closing, HeaderChangefeed, id.changefeed)
 	e.closing = appendHeader(e.closing, HeaderEpoch, strconv.FormatUint(id.epoch, 10))
 	if e.closingHeaders = 2; id.turn > 0 {
@@ -135,7 +144,7 @@ func (e *recordEncoder) bound(m *message.Message) int {
 // append writes a message as record number i of a batch. first is the time of the batch's first
 // record and at is the time of this one, in ms. last says that no other record follows.
 func (e *recordEncoder) append(dst []byte, m *message.Message, first, at int64, i int, last bool) []byte {
-	n := commonHeaders + e.own(m, at)
+	n := e.commonHeaders + e.own(m, at)
 	if last {
 		e.headers = append(e.headers, e.closing...)
 		n += e.closingHeaders
@@ -197,9 +206,9 @@ func (e *recordEncoder) key(m *message.Message) (prefix string, key []byte) {
 	case !e.compacted:
 		return "", m.Key
 	case m.Key == nil && m.Kind == message.Change: // a range of keys: no change may replace another
-		return fmt.Sprintf("%s%s.%d/%d", rangePrefix, m.Position, m.Seq, m.Offset), nil
+		return fmt.Sprintf("%s%s.%d/%d%s", rangePrefix, m.Position, m.Seq, m.Offset, e.keySuffix), nil
 	case m.Key == nil:
-		return reservedKey(string(m.Kind)), nil
+		return reservedKey(string(m.Kind)) + e.keySuffix, nil
 	case m.Expiry:
 		return expiryPrefix, m.Key
 	case m.Offset != 0:
@@ -211,7 +220,7 @@ func (e *recordEncoder) key(m *message.Message) (prefix string, key []byte) {
 // fence encodes a record without content. It only announces the new writer.
 func (e *recordEncoder) fence(dst []byte) []byte {
 	e.headers = append(appendHeader(e.headers[:0], HeaderType, typeFence), e.closing...)
-	return appendRecord(dst, 0, 0, e.fenceKey, nil, nil, commonHeaders+1+e.closingHeaders, e.common, e.headers)
+	return appendRecord(dst, 0, 0, e.fenceKey, nil, nil, e.commonHeaders+1+e.closingHeaders, e.common, e.headers)
 }
 
 func appendRecord(dst []byte, delta int64, i int, prefix string, key, value []byte, headers int, common, own []byte) []byte {

@@ -40,7 +40,7 @@ func everything() []message.Message {
 
 // encoded returns messages encoded as a record batch.
 func encoded(messages []message.Message, compacted bool, c Compression) []byte {
-	s := &stream{sink: &Sink{config: &Config{Compression: c}}, encoder: newRecordEncoder(identity{"dc-a", "default", 3, "json", "orders", 1<<64 - 1, "dc-a", 0, "", ""}, compacted),
+	s := &stream{sink: &Sink{config: &Config{Compression: c}}, encoder: newRecordEncoder(identity{"dc-a", "default", 3, "json", "orders", 1<<64 - 1, "dc-a", 0, "", "", 0, ""}, compacted),
 		producer: producer{1 << 40, 1<<15 - 1, 1<<31 - 1}}
 	return slices.Clone(s.encode(&buffers{}, &s.producer, messages, 100, time.Now()))
 }
@@ -89,7 +89,7 @@ func TestEncoding(t *testing.T) {
 			}
 		}
 	}
-	e := newRecordEncoder(identity{"dc-a", "default", 1<<32 - 1, "debezium", "orders", 1<<64 - 1, "dc-b", 1<<64 - 1, "", ""}, true)
+	e := newRecordEncoder(identity{"dc-a", "default", 1<<32 - 1, "debezium", "orders", 1<<64 - 1, "dc-b", 1<<64 - 1, "", "", 0, ""}, true)
 	for _, m := range want {
 		m.Prev.Term, m.Prev.Index, m.Total, m.Seq, m.Of = 1<<64-1, 1<<64-1, 1<<64-1, 1<<32-1, 1<<32-1
 		m.Kind = message.SnapshotBegin

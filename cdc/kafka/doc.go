@@ -1,7 +1,8 @@
 // Package kafka writes changefeeds to Kafka topics and reads them back.
 //
 // Model. A Sink writes the topic of one changefeed. The namespace's partition n goes into Kafka's
-// partition n, unless records of state are spread by their keys (see spread). Each message
+// partition n, unless records of state are spread by their keys (see spread), or the topic has
+// kept its partitions in a growth (see shared.go). Each message
 // (message.Message) is one record. A stream appends record batches to
 // one partition, with up to five in flight. It writes under a producer id and an epoch that the owner got at
 // the takeover. Topic and Reader return the messages in order.
@@ -18,6 +19,9 @@
 //	cluster        )
 //	namespace      ) source of the changes
 //	partition      ), decimal
+//	partitions     only if streams of changes share the Kafka partition: the namespace's
+//	               number of partitions, decimal
+//	partition-hash likewise: crc16 or murmur3
 //	format         json, debezium
 //	type           message.Kind: change, tombstone, filtered, heartbeat, snapshot-begin,
 //	               snapshot-row, snapshot-end, state, state-gone; or fence
@@ -52,6 +56,7 @@
 //   - A change of a key's expiry has \x00zankv/expiry/KEY, so that the value stays.
 //   - A change of a range of keys has \x00zankv/range/POSITION.SEQ/OFFSET, so that none replaces
 //     another.
+//   - If streams share the Kafka partition, the keys without a Redis key end in /PARTITIONofPARTITIONS.
 //
 // Collections don't belong in a compacted topic (see unfit).
 //

@@ -1,8 +1,10 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 
 	kafkago "github.com/segmentio/kafka-go"
 	"github.com/segmentio/kafka-go/protocol/createpartitions"
@@ -11,7 +13,9 @@ import (
 )
 
 // pinned reports whether a partition's records belong in the partition of the topic that an ancestor had.
-func pinned(t *changefeed.Target) bool { return t.Lineage != nil && t.Spec.KeepsPartitions() }
+func pinned(t *changefeed.Target) bool {
+	return t.Lineage != nil && t.Spec.KeepsPartitions() && t.Lineage.FirstOf != t.Partitions
+}
 
 // home returns the partition of a topic for records whose key doesn't choose one, and the number of such partitions.
 func home(t *changefeed.Target) (partition, of uint32) {
@@ -61,7 +65,7 @@ var errFewPartitions = errors.New("each needs one of its own")
 // leads to another try.
 func (s *Sink) widen(ctx context.Context, t *changefeed.Target, topic string, err error) error {
 	few := lacksPartitions(err)
-	if few == nil || t.Lineage == nil {
+	if few == nil || t.Lineage == nil || pinned(t) {
 		return err
 	}
 	few.Final = false
@@ -73,13 +77,38 @@ func (s *Sink) widen(ctx context.Context, t *changefeed.Target, topic string, er
 
 // CheckGrowth implements changefeed.GrowingSink.
 func (s *Sink) CheckGrowth(ctx context.Context, cluster, namespace string, partitions uint32) error {
-	if s.spec != nil && s.spec.KeepsPartitions() {
+	if s.spec == nil && !s.config.byTable() || s.spec != nil && s.spec.OnGrowth == changefeed.AddPartitions {
+		if err := s.checkAdding(ctx, cluster, namespace, partitions); err != nil {
+			return err
+		}
+	}
+	return s.cluster.checkCoordinator(ctx)
+}
+
+// checkAdding returns an error if the topic can't have a Kafka partition for each of so many partitions.
+func (s *Sink) checkAdding(ctx context.Context, cluster, namespace string, partitions uint32) error {
+	topic, err := s.config.Topic(cluster, namespace)
+	if err != nil {
+		return misconfigured(err)
+	}
+	existing := *s.config
+	existing.Create = false
+	shape, err := s.cluster.ensureTopic(ctx, &existing, topic, 1, partitions, nil)
+	switch {
+	case err != nil:
+		return err
+	case shape.compacted && s.spec != nil:
+		return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeTopic,
+			What:   fmt.Sprintf("topic %s is compacted, so a key that moves would leave its old value behind", topic),
+			Action: "zankv-cdc changefeed update --on-growth keep --no-confirm -c " + cmp.Or(s.spec.Parent, s.spec.ID)}
+	case len(shape.partitions) >= int(partitions):
 		return nil
 	}
-	err := s.Check(ctx, cluster, namespace, partitions)
-	if topic, _ := s.config.Topic(cluster, namespace); lacksPartitions(err) != nil &&
-		s.cluster.addPartitions(ctx, s.config, topic, partitions, true) == nil {
-		return nil
+	if err := s.cluster.addPartitions(ctx, s.config, topic, partitions, true); err != nil {
+		return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeTopic, Err: err,
+			What: fmt.Sprintf("topic %s has %d partitions, and none can be added", topic, len(shape.partitions)),
+			Action: fmt.Sprintf("kafka-topics.sh --bootstrap-server %s --alter --topic %s --partitions %d",
+				s.config.Brokers[0], topic, partitions)}
 	}
-	return err
+	return nil
 }

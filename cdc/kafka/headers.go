@@ -22,6 +22,9 @@ const (
 	HeaderEpoch        = "epoch"
 	HeaderFounder      = "founder"
 	HeaderTurn         = "turn"
+
+	HeaderPartitions    = "partitions"
+	HeaderPartitionHash = "partition-hash"
 )
 
 // typeFence is the header type of a record without content. It announces a new owner.
@@ -57,11 +60,18 @@ type identity struct {
 	// spread names the topic and its partition, if the records of a partition of the namespace are
 	// spread over several. Each of these may have the records of all partitions of the namespace.
 	spread string
+	// partitions and hash are the namespace's, if the stream shares its Kafka partition: see shared.go.
+	partitions uint32
+	hash       string
 }
 
 func identityOf(t *changefeed.Target) identity {
-	return identity{
+	id := identity{
 		cluster: t.Cluster, namespace: t.Spec.Namespace, partition: t.Partition, format: string(t.Spec.Format),
 		changefeed: t.Spec.ID, epoch: t.Epoch, founder: t.Spec.Founder(t.Cluster), turn: t.Spec.Turn(),
 	}
+	if shares(t) {
+		id.partitions, id.hash = t.Partitions, t.Lineage.Hash
+	}
+	return id
 }

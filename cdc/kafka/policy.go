@@ -68,7 +68,7 @@ func (s *stream) checkCompacted(t *changefeed.Target, end *tail) error {
 	switch {
 	case e == nil:
 		return nil
-	case !end.found && !end.expired:
+	case !end.found && !end.expired && !end.relatives.ancestor:
 		return e
 	}
 	t.Meter.Doubt.Store(e)

@@ -118,6 +118,9 @@ type record struct {
 	namespace string
 	partition uint32
 	format    string
+	// partitions and hash are set if the record's stream shares the Kafka partition.
+	partitions uint32
+	hash       string
 	// changefeed and epoch name the owner. Only fences and the last record of each batch have them;
 	// changefeed is "" otherwise.
 	changefeed string
@@ -135,7 +138,8 @@ func (rec *record) parse(b []byte, batch *batchInfo) error {
 	offset := w.varint()
 	key, value := w.varBytes(), w.varBytes()
 	last := *rec
-	*rec = record{offset: batch.offset + offset, cluster: last.cluster, namespace: last.namespace, format: last.format}
+	*rec = record{offset: batch.offset + offset, cluster: last.cluster, namespace: last.namespace, format: last.format,
+		hash: last.hash}
 	m := &rec.message
 	m.Key, m.Value, m.Time = key, value, (batch.time+delta)*int64(time.Millisecond)
 	for n := w.varint(); n > 0 && !w.short; n-- {
@@ -166,6 +170,10 @@ func (rec *record) header(name, value []byte) (err error) {
 		keep(&rec.format, value)
 	case HeaderPartition:
 		rec.partition, err = number[uint32](value, 32)
+	case HeaderPartitions:
+		rec.partitions, err = number[uint32](value, 32)
+	case HeaderPartitionHash:
+		keep(&rec.hash, value)
 	case HeaderPosition:
 		m.Position, err = event.ParsePosition(string(value))
 	case HeaderSeq:
@@ -225,10 +233,11 @@ func number[T uint32 | uint64](value []byte, bits int) (T, error) {
 // stream's own messages.
 func userKey(m *message.Message) []byte {
 	rest, ok := bytes.CutPrefix(m.Key, []byte(reservedPrefix))
-	switch {
-	case !ok:
+	if !ok {
 		return m.Key
-	case string(rest) == string(m.Kind) || string(rest) == typeFence || bytes.HasPrefix(m.Key, []byte(rangePrefix)):
+	}
+	switch name, _, _ := bytes.Cut(rest, []byte("/")); {
+	case string(name) == string(m.Kind) || string(name) == typeFence || bytes.HasPrefix(m.Key, []byte(rangePrefix)):
 		return nil
 	case bytes.HasPrefix(m.Key, []byte(expiryPrefix)):
 		m.Expiry = true

@@ -94,11 +94,18 @@ func (s *Sink) checkTopic(ctx context.Context, cluster, namespace string, partit
 	if err != nil {
 		return misconfigured(err)
 	}
-	_, err = s.cluster.ensureTopic(ctx, s.config, topic, s.least(partitions), partitions, nil)
+	used := partitions
+	if s.spec != nil {
+		used = cmp.Or(s.spec.Layout[namespace], partitions)
+	}
+	_, err = s.cluster.ensureTopic(ctx, s.config, topic, s.least(used), used, nil)
+	if few := lacksPartitions(err); few != nil && s.spec != nil && s.spec.Takeover != nil {
+		few.Code, few.Action = changefeed.CodeSinkUnfit, actionLayout
+	}
 	if err != nil || s.spec == nil || s.spec.Paused {
 		return err
 	}
-	return s.refuseOtherCluster(ctx, cluster, topic)
+	return s.refuseOtherStream(ctx, cluster, topic, partitions)
 }
 
 // least returns how many partitions a topic must have.
@@ -117,7 +124,7 @@ func (s *Sink) Close() error { return s.cluster.Close() }
 
 // Open takes over a partition. stream.takeOver explains why no earlier owner can write after that.
 func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer, error) {
-	if s.byKey || s.config.byTable() || s.config.HeartbeatTopic != "" || pinned(&t) {
+	if s.byKey || s.config.byTable() || s.config.HeartbeatTopic != "" || pinned(&t) && !shares(&t) {
 		return s.openSpread(ctx, t)
 	}
 	a, end, err := s.open(ctx, t)
@@ -127,8 +134,10 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	if err := a.checkCompacted(&t, end); err != nil {
 		return nil, err
 	}
+	last := end.forWriter(a.topicID)
+	end.inherit(&t, &last)
 	w, err := message.NewWriter(ctx, message.Options{Target: t, Appender: a, Compacted: a.encoder.compacted,
-		Tail:       end.forWriter(a.topicID),
+		Tail:       last,
 		Tombstones: s.tombstones(a), BatchBytes: writerBatch(t.Spec), Linger: message.DefaultLinger})
 	if err != nil {
 		return nil, problem(err, "partition %d of topic %s: continuing after its end", t.Partition, a.topic)
@@ -163,7 +172,8 @@ func (s *Sink) open(ctx context.Context, t changefeed.Target) (*stream, *tail, e
 	if err != nil {
 		return nil, nil, err
 	}
-	a, err := s.stream(&t, topic, &shape, t.Partition)
+	partition, _ := home(&t)
+	a, err := s.stream(&t, topic, &shape, partition)
 	if err != nil {
 		return nil, nil, err
 	}

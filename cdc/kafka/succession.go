@@ -77,9 +77,12 @@ func (s *Sink) peek(ctx context.Context, own identity, at place) (*tail, error) 
 	return t, (&stream{sink: s, topic: at.topic, partition: at.partition}).readTail(ctx, t, end)
 }
 
-// refuseOtherCluster returns an error if the sink's changefeed would fail because another cluster writes a
-// topic. It looks at the first partition.
-func (s *Sink) refuseOtherCluster(ctx context.Context, cluster, topic string) error {
+const actionLayout = "A topic continues only in a namespace with as many partitions as its last writer had. If that " +
+	"has grown, both clusters and the tools need a release after 1.2.0. Otherwise name another topic."
+
+// refuseOtherStream returns an error if the sink's changefeed would fail because another cluster writes a
+// topic, or because that has another layout. It looks at the first partition.
+func (s *Sink) refuseOtherStream(ctx context.Context, cluster, topic string, partitions uint32) error {
 	own := identityOf(&changefeed.Target{Spec: s.spec, Cluster: cluster})
 	own.spread = topic // the partition may have records of all partitions
 	t, err := s.peek(ctx, own, place{topic, 0})
@@ -88,6 +91,11 @@ func (s *Sink) refuseOtherCluster(ctx context.Context, cluster, topic string) er
 	}
 	if t.successor != "" {
 		t.stranger = own.founder
+	}
+	if n := t.relatives.partitions; t.stranger == "" && (n > partitions || n > 0 && len(s.spec.Layout) == 0) {
+		e := t.relatives.outgrown("topic " + topic)
+		e.Code, e.Final, e.Action = changefeed.CodeSinkUnfit, true, actionLayout
+		return e
 	}
 	if t.stranger == "" {
 		return nil

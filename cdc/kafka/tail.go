@@ -43,6 +43,7 @@ type tail struct {
 	// predecessor is the cluster that wrote last in an earlier turn; "" if ours has written since.
 	// successor is one that has a later turn.
 	predecessor, successor string
+	relatives              relatives
 }
 
 func newTail(own identity) *tail {
@@ -74,6 +75,9 @@ func (t *tail) record(r *record, b *batchInfo) {
 		return
 	}
 	other := t.foreign(r)
+	if other == "" && t.relatives.note(&t.own, r) && r.turn <= t.own.turn {
+		return
+	}
 	if r.changefeed != "" && other == "" && r.turn == t.own.turn && r.partition == t.own.partition {
 		t.epoch = max(t.epoch, r.epoch)
 	}
@@ -95,14 +99,20 @@ func (t *tail) record(r *record, b *batchInfo) {
 
 // foreign describes a record's source; "" if it is ours. Only some records name a changefeed.
 func (t *tail) foreign(r *record) string {
+	// A successor's namespace may have grown.
+	alone := t.own.spread == "" && t.own.partitions == 0 && r.partitions == 0 && r.turn <= t.own.turn
 	switch {
-	case !t.own.sharesStream(r) || r.namespace != t.own.namespace ||
-		r.partition != t.own.partition && t.own.spread == "":
+	case !t.own.sharesStream(r) || r.namespace != t.own.namespace || r.partition != t.own.partition && alone:
 		return fmt.Sprintf("cluster %s, namespace %s, partition %d", r.cluster, r.namespace, r.partition)
 	case r.changefeed != "" && r.changefeed != t.own.changefeed:
 		return "changefeed " + r.changefeed
 	}
 	return ""
+}
+
+// complete reports whether earlier records can't matter.
+func (t *tail) complete() bool {
+	return t.found || t.relatives.passed || t.relatives.partitions > t.own.partitions
 }
 
 // copyInto copies b into dst's memory. nil stays nil.
@@ -120,7 +130,7 @@ func copyInto(dst, b []byte) []byte {
 func (t *tail) check(s *stream) error {
 	at := fmt.Sprintf("partition %d of topic %s", s.partition, s.topic)
 	other := t.other
-	if !t.found {
+	if !t.found && !t.relatives.ancestor {
 		other = t.opener
 	}
 	switch {
@@ -130,6 +140,8 @@ func (t *tail) check(s *stream) error {
 		return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkDiverged, Final: true, Action: t.remedy(),
 			What: fmt.Sprintf("%s has the stream of %s, not that of changefeed %s of cluster %s, namespace %s: two in one topic can't be told apart",
 				at, other, t.own.changefeed, t.own.cluster, t.own.namespace)}
+	case t.relatives.partitions > t.own.partitions:
+		return t.relatives.outgrown(at)
 	case t.epoch > t.own.epoch:
 		return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeFenced, Action: actionOlder,
 			What: fmt.Sprintf("%s was taken over by the claim of epoch %d: this one is of epoch %d", at, t.epoch, t.own.epoch)}

@@ -133,8 +133,8 @@ func (s *stream) fence(ctx context.Context, p *producer) (int64, error) {
 	return offset, nil
 }
 
-// readTail reads backwards from the fence until it finds a record that isn't a fence. The windows
-// grow, because every owner without changes leaves only a fence.
+// readTail reads backwards from the fence until it finds the stream's last message. The windows
+// grow, because every owner without changes leaves only a fence, and other streams may lie between.
 func (s *stream) readTail(ctx context.Context, t *tail, fence int64) error {
 	for window := int64(1); ; window *= 8 {
 		from := max(fence-window, 0)
@@ -142,8 +142,8 @@ func (s *stream) readTail(ctx context.Context, t *tail, fence int64) error {
 		if err != nil {
 			return err
 		}
-		if t.found || first >= from {
-			t.expired = !t.found && first > 0
+		if t.complete() || first >= from {
+			t.expired = !t.complete() && first > 0
 			return nil
 		}
 	}

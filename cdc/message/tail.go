@@ -19,9 +19,9 @@ type Tail struct {
 	// InheritedFrom. Last is empty then.
 	Inherited     Message
 	InheritedFrom string
-	// Expired and Store are copied to Resume.
-	Expired bool
-	Store   string
+	// Expired, Inherits and Store are copied to Resume. Inherits needs Target.Lineage.
+	Expired, Inherits bool
+	Store             string
 }
 
 // TailOfLine returns the Tail for a sink of lines, given its last line.
@@ -49,6 +49,15 @@ func messageOf(l *event.Line) Message {
 		m.Chain = event.Chain{} // a row's line has the rolling chain instead
 	}
 	return m
+}
+
+// inherited returns how far a stream with Tail.Inherits is complete. Without heartbeats it may never write a line, and
+// the next growth would wait for it.
+func inherited(t *changefeed.Target) changefeed.Reached {
+	if g := &t.Lineage.Growth; t.Acknowledged.Position.Compare(g.Start) < 0 {
+		return changefeed.Reached{Position: g.Start, Time: g.Time}
+	}
+	return t.Acknowledged
 }
 
 // eventProgress says how much of an event is in the stream. Mutation seq is the first that is incomplete.

@@ -20,7 +20,7 @@ func (w *Writer) takeOver(o *Options) {
 		}
 		return
 	}
-	if w.resume.Known {
+	if w.resume.Known || w.resume.Inherits {
 		return
 	}
 	before := Tail{Last: o.Tail.Inherited}

@@ -160,12 +160,15 @@ func newWriter(o Options) (*Writer, error) {
 	if err != nil && !o.Target.Rewind {
 		return nil, err
 	}
-	at.resume.Expired, at.resume.Store = o.Tail.Expired, o.Tail.Store
+	at.resume.Expired, at.resume.Inherits, at.resume.Store = o.Tail.Expired, o.Tail.Inherits, o.Tail.Store
 	w := &Writer{target: o.Target, appender: o.Appender, matcher: matcher, debezium: spec.Format == changefeed.Debezium, digests: spec.Digests,
 		tombstones: o.Tombstones, compacted: o.Compacted, large: spec.FittingLarge(), masks: hidden, maxBytes: max(o.Appender.MaxBytes(), MinMaxBytes), batchBytes: o.BatchBytes, resume: at.resume, end: at,
 		wake: make(chan struct{}, 1), progress: make(chan struct{}, 1), failed: make(chan struct{}), done: make(chan struct{})}
 	w.chain, w.lines.PlainKeys = at.resume.ChainKnown, spec.PlainKeys
 	w.reached = changefeed.Reached{Position: at.resume.After, Chain: at.resume.Chain, History: at.resume.History, Time: at.resume.Time}
+	if o.Tail.Inherits {
+		w.reached = inherited(&o.Target)
+	}
 	if o.Target.Rewind {
 		w.ignoredEnd = at
 		w.end, w.chain, w.reached = streamEnd{}, false, changefeed.Reached{}
