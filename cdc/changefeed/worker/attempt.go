@@ -65,7 +65,8 @@ func (w *worker) attempt() error {
 	if err != nil {
 		return ended(read, w.sourceError(err))
 	}
-	lineage := w.lineage()
+	ofStream := w.streamLineage()
+	lineage := ofStream.IfGrown()
 	if lineage != nil {
 		partitions = lineage.Growth.To
 	}
@@ -85,7 +86,7 @@ func (w *worker) attempt() error {
 	writer, err := sink.Open(read, changefeed.Target{
 		Spec: w.spec, Cluster: w.o.Source.Cluster(), Partition: w.partition, Partitions: partitions, Epoch: w.claim.Epoch(),
 		Rewind: before.Forced, Budget: w.o.Budget, Meter: &w.meter, States: a.states, Owned: w.owns,
-		Leftovers: a.leftovers, Acknowledged: acknowledged(&before), Store: before.Store, Lineage: lineage,
+		Leftovers: a.leftovers, Acknowledged: acknowledged(&before), Store: before.Store, Lineage: ofStream,
 	})
 	if err != nil {
 		return ended(read, asError(err))
@@ -133,6 +134,7 @@ func (a *attempt) run(before *changefeed.Progress) error {
 	}
 	if a.lineage != nil && !r.Decides {
 		s.followGrowth(&a.lineage.Growth)
+		s.inherit(&a.lineage.Growth, &r)
 	}
 	a.at, a.grown, s.snapshot = s.at, s.grown, s.snapshot || before.InSnapshot
 	if a.decides = r.Decides; !r.Decides && !(s.rewind && s.snapshot) && !s.grown {
@@ -176,6 +178,9 @@ func (w *worker) begin(s *startPoint, writer changefeed.Writer, before event.Pos
 	p.Position, p.Chain, p.History, p.Time, p.Began = s.durable.Position, s.durable.Chain, s.durable.History, s.durable.Time, s.began
 	if w.mu.snapshotAfter = nil; s.emptied {
 		p.Leftovers = ""
+	}
+	if s.inherited { // without heartbeats, nothing else would end the trouble that the growth has caused
+		h.recover()
 	}
 	if s.behind != "" {
 		h.behind, h.behindTo, h.behindAt = s.behind, before, time.Now()

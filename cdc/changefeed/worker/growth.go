@@ -10,10 +10,7 @@ import (
 
 // lineage returns nil unless the namespace has grown since the changefeed was created.
 func (w *worker) lineage() *changefeed.Lineage {
-	if s, ok := w.o.Source.(changefeed.GrowingSource); ok {
-		return s.Lineage(w.spec, w.partition)
-	}
-	return nil
+	return w.streamLineage().IfGrown()
 }
 
 // followGrowth makes a stream that has nothing of the partition yet begin with a snapshot of its first state. The

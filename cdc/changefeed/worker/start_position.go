@@ -28,6 +28,8 @@ type startPoint struct {
 	emptied bool
 	// grown says that the snapshot is that of the partition's first state.
 	grown bool
+	// inherited says that the sink has that state already.
+	inherited bool
 }
 
 // startOf chooses where to start. The order of precedence is: a sink that decides, a checkpoint set
