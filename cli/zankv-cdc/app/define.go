@@ -41,6 +41,8 @@ func definitionFlags() []cli.Flag {
 		&cli.StringFlag{Name: "archive", Usage: "sink `URI` of a file:// or s3:// changefeed of the same namespace, to continue from when the log no longer has the next change"},
 		&cli.StringFlag{Name: "on-gap", DefaultText: "snapshot", Usage: "`ACTION` if the next changes are gone: " +
 			"snapshot continues with the state, fail stops. Either way, the gap is reported until accept-gap"},
+		&cli.StringFlag{Name: "on-growth", DefaultText: "the growth asks", Usage: "`CHOICE` for a Kafka topic of " +
+			"changes when the namespace grows: keep its partitions, so that keys stay in order, or add some"},
 		&cli.BoolFlag{Name: "all-databases", Usage: "also deliver databases 1 to 15 of the namespace, including those " +
 			"first used later; the name of a topic, stream or subject must contain {namespace}"},
 		&cli.BoolFlag{Name: "handover", Usage: "the topic's readers follow a planned switch to another cluster " +
@@ -189,6 +191,7 @@ func definition(c *cli.Context) (changefeed.Spec, error) {
 		Large: changefeed.Large(c.String("large")), Partitioner: changefeed.Partitioner(c.String("partitioner")), Masks: masks(c),
 		OldValue: c.Bool("old-value"), PlainKeys: c.Bool("plain-keys"), AllDatabases: c.Bool("all-databases"),
 		Handover: c.Bool("handover"), OnGap: changefeed.OnGap(c.String("on-gap")),
+		OnGrowth: changefeed.OnGrowth(c.String("on-growth")),
 	}
 	if c.IsSet("take-over") {
 		s.Takeover = &changefeed.Takeover{Founder: c.String("take-over")}
@@ -299,7 +302,7 @@ func get(ctx context.Context, client *admin.Client, id string) (feeds.Status, er
 // definitions are the options that change a definition.
 var definitions = []string{
 	"sink-uri", "from", "to", "table", "key", "op", "origin", "no-filter", "format", "heartbeat", "bandwidth", "archive", "no-digests", "digests",
-	"all-databases", "handover", "on-gap",
+	"all-databases", "handover", "on-gap", "on-growth",
 }
 
 // changed returns the definition's options that are set on the command line.
@@ -352,6 +355,7 @@ func changes(c *cli.Context) (admin.Change, error) {
 		change.AllDatabases = new(c.Bool("all-databases"))
 	}
 	change.OnGap = (*changefeed.OnGap)(text(c, "on-gap"))
+	change.OnGrowth = (*changefeed.OnGrowth)(text(c, "on-growth"))
 	if c.IsSet("handover") {
 		change.Handover = new(c.Bool("handover"))
 	}

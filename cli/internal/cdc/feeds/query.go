@@ -108,6 +108,12 @@ func options(b *strings.Builder, s *changefeed.Spec) {
 	if s.OnGap == changefeed.GapFail {
 		line(b, "on a gap", "it fails, and waits for an operator")
 	}
+	switch s.OnGrowth {
+	case changefeed.KeepPartitions:
+		line(b, "on growth", "the topic keeps its partitions")
+	case changefeed.AddPartitions:
+		line(b, "on growth", "the topic gets more partitions")
+	}
 	if s.Handover {
 		line(b, "handover", "a planned switch to another cluster writes no snapshot")
 	}
