@@ -64,8 +64,10 @@ func byTailSnapshot(tr *trip) end {
 }
 
 // feed creates a changefeed between the two phases.
-func (tr *trip) feed(id, uri string) {
-	done := tr.try(tr.CDC, "changefeed", "create", "--nodes", tr.source().grpc, "-c", id, "--all-databases", "--sink-uri", uri)
+func (tr *trip) feed(id, uri string, flags ...string) {
+	create := []string{"changefeed", "create", "--nodes", tr.source().grpc, "-c", id, "--all-databases",
+		"--sink-uri", uri}
+	done := tr.try(tr.CDC, append(create, flags...)...)
 	must(tr.T, done.Err())
 	if strings.Contains(done.Stderr, withoutLibraries+"gone, kept and indexes changed, dropped, same;") != tr.keysOnly {
 		tr.Errorf("warnings: %q", done.Stderr)
@@ -75,7 +77,7 @@ func (tr *trip) feed(id, uri string) {
 
 func intoKafka(tr *trip) end {
 	broker := tr.broker()
-	tr.feed("kafka", "kafka://"+broker+"/"+tr.topic("{namespace}"))
+	tr.feed("kafka", "kafka://"+broker+"/"+tr.topic("{namespace}"), "--on-growth", "add")
 	return folded(func(lines *bytes.Buffer) error {
 		for _, name := range tr.story.databases() {
 			for _, number := range []string{"0", "1"} {

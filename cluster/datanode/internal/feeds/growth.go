@@ -2,9 +2,9 @@ package feeds
 
 import (
 	"context"
-	"slices"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/store"
@@ -37,6 +37,7 @@ func (g Growth) Describe(ctx context.Context, to *nodeapi.Growth, ns *meta.Names
 		if f.Spec.Namespace != ns.Name {
 			continue
 		}
+		to.Obstacles = append(to.Obstacles, g.unchosen(&f.Spec)...)
 		to.Readers = append(to.Readers, nodeapi.Reader{Name: "changefeed " + id, Sees: sees(&f.Spec)})
 		d := draining{f, uint32(ns.Partitions)}
 		if f.Spec.IsLink() {
@@ -61,9 +62,8 @@ func sees(spec *changefeed.Spec) string {
 		return "it continues where it was; its syncer must be of this release"
 	case spec.IsLink():
 		return "it delivers all earlier changes and continues, if its syncers and targets are of this release"
-	case spec.KeepsPartitions():
-		return "a record for each key, in the partition of the topic that it had; " +
-			"no other cluster can take the topic over afterwards"
+	case spec.Keyed():
+		return topicReadersSee(spec)
 	case spec.Records == changefeed.States:
 		return "a record for each key, and then the later changes"
 	}
@@ -79,14 +79,16 @@ func (s *Source) Lineage(spec *changefeed.Spec, partition uint32) *changefeed.Li
 		return nil
 	}
 	m := &ns.Meta
-	i := slices.IndexFunc(m.Growths, func(g meta.Growth) bool { return spec.Created <= g.Time })
-	if i < 0 {
+	cut := store.Partitioning{Hash: m.PartitionHash, Partitions: uint32(m.Partitions)}
+	first := store.Partitioning{Hash: m.PartitionHash, Partitions: m.FirstPartitions(spec)}
+	var growth event.Growth
+	if g := m.LastGrowth(); g != nil && spec.Created <= g.Time {
+		growth = g.Growth
+	} else if first == cut {
 		return nil
 	}
-	cut := store.Partitioning{Hash: m.PartitionHash, Partitions: uint32(m.Partitions)}
-	first := store.Partitioning{Hash: m.PartitionHash, Partitions: m.Growths[i].From}
 	return &changefeed.Lineage{
-		Growth: m.LastGrowth().Growth, First: cut.Sharing(partition, first).First, FirstOf: first.Partitions,
+		Growth: growth, First: cut.Sharing(partition, first).First, FirstOf: first.Partitions, Hash: cut.Hash,
 		Has: func(key []byte) bool { return cut.PartitionOf(key) == partition },
 	}
 }

@@ -120,6 +120,7 @@ func (sv *Service) openChangefeeds() error {
 		Registry: o.Registry, Source: sv.Source, Partitions: sv.partitionsOf,
 		Sinks: o.Checks, Open: o.Sinks, Logger: o.Logger,
 		Databases: sv.furtherDatabases, LocalDeletion: sv.deletesLocally, MayTry: o.IsOperator,
+		Growing: sv.Growth().ordered,
 	})
 	sv.remote = remote.NewServer(remote.ServerOptions{
 		Registry: o.Sessions, Cluster: o.ClusterID, Logger: o.Logger,
