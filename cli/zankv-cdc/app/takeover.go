@@ -12,7 +12,8 @@ import (
 	"github.com/zankv/zankv/cli/internal/failure"
 )
 
-// checkTakeover refuses a takeover from a cluster whose partitions are known to differ.
+// checkTakeover refuses a takeover from a cluster whose partitions are known to differ. It fills in the
+// topic's layout.
 func checkTakeover(ctx context.Context, c *cli.Context, spec *changefeed.Spec) error {
 	if spec.Takeover == nil {
 		return nil
@@ -35,5 +36,6 @@ func checkTakeover(ctx context.Context, c *cli.Context, spec *changefeed.Spec) e
 		return failure.New(failure.Invalid, "", "changefeed %s can't take over: %s",
 			spec.ID, succession.Unequal(from, own))
 	}
+	succession.AdoptLayout(spec, noted)
 	return nil
 }

@@ -75,6 +75,7 @@ func Of(cluster string, ns *meta.Namespace, feeds []changefeed.Spec) *Profile {
 	}
 	for _, spec := range feeds {
 		if isOfFamily(spec.Namespace, ns.Name) && spec.Parent == "" && !spec.IsLink() {
+			spec.Layout = layoutOf(&spec, ns, feeds)
 			p.Changefeeds = append(p.Changefeeds, portable(spec))
 		}
 	}
@@ -100,6 +101,23 @@ func isOfFamily(name, home string) bool {
 		}
 	}
 	return false
+}
+
+// layoutOf returns the Layout that a changefeed's successor needs. It names the topics with fewer Kafka partitions than
+// the namespace has. The stored definition may leave them to its time of creation, which means nothing elsewhere.
+func layoutOf(spec *changefeed.Spec, ns *meta.Namespace, feeds []changefeed.Spec) map[string]uint32 {
+	if !spec.KeepsPartitions() {
+		return nil
+	}
+	layout := map[string]uint32{}
+	maps.Copy(layout, spec.Layout)
+	for i := range feeds {
+		if f := &feeds[i]; f.ID == spec.ID || f.Parent == spec.ID {
+			layout[f.Namespace] = ns.FirstPartitions(f)
+		}
+	}
+	maps.DeleteFunc(layout, func(_ string, kept uint32) bool { return int(kept) == ns.Partitions })
+	return layout
 }
 
 // portable returns a definition without its secrets, and without what means something only in its cluster.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	clusterclient "github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cli/internal/cdc/succession"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cluster/peer/profile"
 )
@@ -20,6 +21,8 @@ const (
 	// codeUncompared means that these couldn't be read.
 	codeUncompared changefeed.Code = "application-unread"
 
+	// codeImmovable means that a linked cluster can't continue a Kafka topic, because it has other partitions.
+	codeImmovable changefeed.Code = "topic-immovable"
 	// carriedWithin is how long a link with --settings may take for a change.
 	carriedWithin = 30 * time.Second
 )
@@ -37,6 +40,7 @@ func (l namespaceLinks) lacks(ctx context.Context, c *client.Cluster, dialTarget
 	}
 	for _, id := range slices.Sorted(maps.Keys(noted)) {
 		found = append(found, l.compare(noted[id], own, noted[id], now)...)
+		found = append(found, l.immovable(noted[id], own)...)
 	}
 	for _, peer := range l.places[0].Peers {
 		spec, nodes := l.feedTo(peer.Cluster)
@@ -50,6 +54,7 @@ func (l namespaceLinks) lacks(ctx context.Context, c *client.Cluster, dialTarget
 			found = append(found, l.uncompared(peer.Cluster, err)...)
 		} else {
 			found = append(found, l.compare(own, theirs, noted[own.Cluster], now)...)
+			found = append(found, l.immovable(own, theirs)...)
 		}
 	}
 	return found
@@ -88,4 +93,18 @@ func (l namespaceLinks) compare(from, to, noted *profile.Profile, now time.Time)
 		Note:   lack.Undelivered() == nil || now.Sub(time.UnixMilli(changed)) < carriedWithin,
 		Reason: lack.String(), Action: lack.Action,
 	}}
+}
+
+// immovable returns a note for each Kafka topic that a switch would leave behind, because the partitions differ.
+func (l namespaceLinks) immovable(from, to *profile.Profile) (found []Finding) {
+	for _, spec := range from.Changefeeds {
+		if !from.SamePartitions(to) && spec.Immovable() == "" && to.Changefeed(spec.ID) == nil {
+			found = append(found, Finding{
+				Namespace: l.namespace, Stage: stageCluster, Code: codeImmovable, State: changefeed.Warning, Note: true,
+				Reason: fmt.Sprintf("%s can't continue changefeed %s after a switch", to.Cluster, spec.ID),
+				Action: succession.Unequal(from, to),
+			})
+		}
+	}
+	return found
 }

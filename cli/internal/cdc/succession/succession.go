@@ -6,6 +6,7 @@
 package succession
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,9 +61,33 @@ func Plan(from, to *profile.Profile) (moves []Move, stays []Stay) {
 
 // Unequal returns why no stream can move between namespaces with unequal partitions, and what to do.
 func Unequal(from, to *profile.Profile) string {
+	remedy := "create it with another topic and --from snapshot"
+	small, large := from, to
+	if small.Partitions > large.Partitions {
+		small, large = to, from
+	}
+	if from.Hash == to.Hash && small.Partitions > 0 && large.Partitions%small.Partitions == 0 {
+		remedy = fmt.Sprintf("grow the namespace in %s to %d partitions, or %s",
+			small.Cluster, large.Partitions, remedy)
+	}
 	return fmt.Sprintf("keys have other partitions in %s (%d by %s) than in %s (%d by %s), so their changes would "+
-		"lose their order: create it with another topic and --from snapshot",
-		to.Cluster, to.Partitions, to.Hash, from.Cluster, from.Partitions, from.Hash)
+		"lose their order: %s", to.Cluster, to.Partitions, to.Hash, from.Cluster, from.Partitions, from.Hash, remedy)
+}
+
+// AdoptLayout gives a takeover that an operator has defined the topic's layout, as its last known writer had it.
+// noted are the profiles of other clusters.
+func AdoptLayout(spec *changefeed.Spec, noted map[string]*profile.Profile) {
+	var last *changefeed.Spec
+	for cluster, p := range noted {
+		other := p.Changefeed(spec.ID)
+		if other != nil && other.Founder(cluster) == spec.Takeover.Founder &&
+			(last == nil || other.Turn() > last.Turn()) {
+			last = other
+		}
+	}
+	if last != nil {
+		spec.OnGrowth, spec.Layout = cmp.Or(spec.OnGrowth, last.OnGrowth), last.Layout
+	}
 }
 
 func (m *Move) sharesStream(other *changefeed.Spec, cluster string) bool {

@@ -2,10 +2,13 @@ package succession
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/peer/profile"
 )
 
@@ -57,6 +60,26 @@ func TestOnlyDrainedHandoverDoesWithoutSnapshot(t *testing.T) {
 			if got := m.Successor(opened).Takeover; fmt.Sprint(got.After) != want || got.Founder != "dc-a" {
 				t.Errorf("%+v: got %+v, want %s", m, got, want)
 			}
+		}
+	}
+}
+
+// The topic of database 1 began between two growths, and that of database 2 after both.
+func TestLayoutMoves(t *testing.T) {
+	ns := &meta.Namespace{Name: "default", Partitions: 4, Growths: []meta.Growth{
+		{Growth: event.Growth{From: 1, To: 2, Time: 10}}, {Growth: event.Growth{From: 2, To: 4, Time: 20}},
+	}}
+	spec := changefeed.Spec{ID: "f", Namespace: "default", SinkURI: "kafka://b:1", Records: changefeed.States}
+	feeds := []changefeed.Spec{spec, spec.Child(1), spec.Child(2)}
+	feeds[1].Created, feeds[2].Created = 15, 25
+	from := profile.Of("dc-a", ns, feeds)
+	moves, _ := Plan(from, profile.Of("dc-b", ns, nil))
+	spec.Takeover = &changefeed.Takeover{Founder: "dc-a"}
+	AdoptLayout(&spec, map[string]*profile.Profile{"dc-a": from})
+	want := map[string]uint32{"default": 1, feeds[1].Namespace: 2}
+	for _, got := range []changefeed.Spec{moves[0].Successor(nil), spec} {
+		if !maps.Equal(got.Layout, want) {
+			t.Errorf("got %v, want %v", got.Layout, want)
 		}
 	}
 }
