@@ -27,12 +27,14 @@ func (r *run) topic(source string) error {
 	if err != nil {
 		return err
 	}
+	all := newEras(r.checker)
+	defer all.merge()
 	for n, offsets := range ends {
 		if offsets.First == offsets.End {
 			continue
 		}
 		in := kafkaMessages{Reader: topic.Reader(uint32(n), offsets.First, offsets.End), run: r}
-		if err := r.messages(&in, offsets.First > 0); err != nil {
+		if err := r.messages(&in, all, offsets.First > 0); err != nil {
 			return err
 		}
 	}
@@ -44,6 +46,7 @@ type messages interface {
 	next() (*message.Message, error)
 	// of returns the partition that the last message names in its headers.
 	of() id
+	origin() origin
 	where
 }
 
@@ -60,14 +63,26 @@ func (k *kafkaMessages) of() id {
 	return id{cluster, namespace, number}
 }
 
+func (k *kafkaMessages) origin() origin {
+	partitions, _ := k.Partitioning()
+	return origin{k.of().number, partitions}
+}
+
 func (k *kafkaMessages) describe() (string, int64, int64) {
 	return fmt.Sprintf("%s, offset %d", k.Reader, k.Offset()), 0, k.Offset()
 }
 
+// joining puts the lines of one stream together. of is the partition of its last message.
+type joining struct {
+	message.Joiner
+	of id
+}
+
 // messages checks one partition of a topic. cut: its oldest messages were removed, so it may begin
 // within an event.
-func (r *run) messages(in messages, cut bool) error {
-	join := message.Joiner{AllowReplays: r.o.AllowReplays}
+func (r *run) messages(in messages, all *eras, cut bool) error {
+	all.met = nil
+	joins := map[origin]*joining{}
 	passed := 0
 	for {
 		m, err := in.next()
@@ -77,12 +92,17 @@ func (r *run) messages(in messages, cut bool) error {
 		if err != nil {
 			return err
 		}
-		if cut && !beginsSomething(m) {
-			passed++
-			continue
+		o := in.origin()
+		if joins[o] == nil {
+			if cut && !beginsSomething(m) {
+				passed++
+				continue
+			}
+			joins[o] = &joining{Joiner: message.Joiner{AllowReplays: r.o.AllowReplays}}
 		}
-		cut = false
-		if err := r.message(in, &join, m); err != nil {
+		all.enter(o.partitions)
+		joins[o].of = in.of()
+		if err := r.message(in, all, &joins[o].Joiner, m); err != nil {
 			return err
 		}
 		if err := r.tick(len(m.Key) + len(m.Value)); err != nil {
@@ -93,7 +113,13 @@ func (r *run) messages(in messages, cut bool) error {
 		text, _, _ := in.describe()
 		r.report.Notes = append(r.report.Notes, fmt.Sprintf("%s: the first %d messages belong to something whose beginning the topic no longer has", text, passed))
 	}
-	return r.partsMissing(in, join.End())
+	for o, join := range joins {
+		all.enter(o.partitions)
+		if err := r.partsMissing(in, join.of, join.End()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func beginsSomething(m *message.Message) bool {
@@ -107,7 +133,7 @@ func beginsSomething(m *message.Message) bool {
 }
 
 // message checks a message. Its headers and its key must agree with its line.
-func (r *run) message(in messages, join *message.Joiner, m *message.Message) error {
+func (r *run) message(in messages, all *eras, join *message.Joiner, m *message.Message) error {
 	line, err := join.Add(m)
 	if err != nil {
 		*join = message.Joiner{AllowReplays: r.o.AllowReplays}
@@ -115,6 +141,13 @@ func (r *run) message(in messages, join *message.Joiner, m *message.Message) err
 	}
 	if line == nil {
 		return nil
+	}
+	if all.late(in.origin()) && m.Kind != message.Heartbeat {
+		return r.unjoined(in, &event.Violation{Promise: event.Ordered, Position: m.Position,
+			What: "it comes after a line of the partitions that have replaced its own"})
+	}
+	if err := all.inherit(in.of(), in.origin(), line); err != nil {
+		return err
 	}
 	if err := r.add(line, in); err != nil {
 		return err
@@ -150,11 +183,11 @@ func (r *run) unjoined(in messages, err *event.Violation) error {
 }
 
 // partsMissing records that a topic's partition ends within a line.
-func (r *run) partsMissing(in messages, err error) error {
+func (r *run) partsMissing(in messages, of id, err error) error {
 	if err == nil {
 		return nil
 	}
-	p, failed := r.partition(in.of())
+	p, failed := r.partition(of)
 	if failed == nil && p.found.Problem == nil {
 		problem := Problem{Position: p.found.Reached, What: err.Error()}
 		problem.locate(in)

@@ -29,6 +29,8 @@ func (l *listed) next() (*message.Message, error) {
 
 func (l *listed) of() id { return id{"dc-a", "default", 3} }
 
+func (l *listed) origin() origin { return origin{number: 3} }
+
 func (l *listed) describe() (string, int64, int64) {
 	return fmt.Sprintf("topic t, partition 3, offset %d", l.at-1), 0, int64(l.at - 1)
 }
@@ -36,7 +38,7 @@ func (l *listed) describe() (string, int64, int64) {
 func checkMessages(t *testing.T, all []message.Message, cut bool, o Options) *Report {
 	t.Helper()
 	r := begin(context.Background(), "test", &o)
-	if err := r.messages(&listed{all: all}, cut); err != nil {
+	if err := r.messages(&listed{all: all}, newEras(r.checker), cut); err != nil {
 		t.Fatal(err)
 	}
 	return r.end()
