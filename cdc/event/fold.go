@@ -2,6 +2,7 @@ package event
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"iter"
 	"maps"
@@ -83,6 +84,21 @@ func (f *Fold) Event(ev *Event) {
 
 // Begin empties the state, as the start of a snapshot does.
 func (f *Fold) Begin() { f.keys = nil }
+
+// Take moves the keys that has accepts from another Fold into f, as a growth moves them from a partition to its
+// child. f also gets the other's Err.
+func (f *Fold) Take(from *Fold, has func(key []byte) bool) {
+	if f.keys == nil {
+		f.keys = make(map[string]*folded)
+	}
+	for key, k := range from.keys {
+		if has([]byte(key)) {
+			f.keys[key] = k
+			delete(from.keys, key)
+		}
+	}
+	f.err = cmp.Or(f.err, from.err)
+}
 
 // Line applies a line: a change, or a snapshot's begin or row. Lines of other kinds change nothing.
 // A line without content removes its key, whose content isn't known until it is written as a whole.

@@ -49,6 +49,8 @@ func run(ctx context.Context, o options, out io.Writer) error {
 		return errors.New("want --topic NAME, and --print json or fold")
 	}
 	reader := kafka.NewReader(kafka.ReaderConfig{Brokers: strings.Split(o.brokers, ","), Topic: o.topic, GroupID: o.group,
+		// A growth may add partitions. They have to be noticed, and read from their beginning.
+		WatchPartitionChanges: true, PartitionWatchInterval: time.Second,
 		StartOffset: kafka.FirstOffset, MaxWait: 100 * time.Millisecond,
 		CommitInterval: time.Second}) // a request for each message would limit it to some hundred a second
 	c := consumer{partitions: map[int]*partition{}}
@@ -82,7 +84,7 @@ type group interface {
 var errSilent = errors.New("no message came: check the topic's name, and that the group hasn't read it to the end")
 
 // consume applies messages and commits each one afterwards. After a crash or a rebalance, messages
-// may come again. They are dropped by their position.
+// may come again. They are dropped by their offset or position.
 //
 // A consumer that keeps its state in a database should write the position and the offset in the
 // same transaction as the change, and begin there. Then no failure loses or duplicates a change.
@@ -141,10 +143,9 @@ func (c *consumer) behind() bool {
 func (c *consumer) take(m *kafka.Message) (changed bool, err error) {
 	p := c.partitions[m.Partition]
 	if p == nil {
-		p = &partition{}
+		p = &partition{streams: map[source]*stream{}}
 		c.partitions[m.Partition] = p
 	}
-	p.behind = m.Offset+1 < m.HighWaterMark
 	line, err := p.take(m)
 	if err != nil || line == nil || c.lines == nil {
 		return line != nil, err

@@ -48,11 +48,15 @@ func score(v float64) any {
 func (c *consumer) printState(out io.Writer) error {
 	var all []entry
 	for number, p := range c.partitions {
-		if err := p.state.Err(); err != nil {
-			return fmt.Errorf("partition %d: the topic lacks its first changes, and no snapshot came after them: %w", number, err)
-		}
-		for _, key := range p.state.Keys() {
-			all = append(all, p.entry([]byte(key)))
+		for _, s := range p.streams {
+			// An ancestor that has passed all its keys on has passed its error on, too.
+			if err := s.state.Err(); err != nil && (s.state.Len() > 0 || len(p.streams) == 1) {
+				return fmt.Errorf("partition %d: the topic lacks its first changes, and no snapshot came after them: %w",
+					number, err)
+			}
+			for _, key := range s.state.Keys() {
+				all = append(all, entryOf(&s.state, []byte(key)))
+			}
 		}
 	}
 	slices.SortFunc(all, func(a, b entry) int { return cmp.Compare(string(a.order), string(b.order)) })
@@ -66,13 +70,13 @@ func (c *consumer) printState(out io.Writer) error {
 	return nil
 }
 
-func (p *partition) entry(key []byte) entry {
-	meta, _ := p.state.Get(key)
+func entryOf(state *event.Fold, key []byte) entry {
+	meta, _ := state.Get(key)
 	e := entry{Key: text(key), Type: meta.Type.String(), ExpireAt: meta.ExpireAt, order: key}
 	if meta.Type.OneValue() {
 		e.Value = text(meta.Value)
 	}
-	for f := range p.state.Elements(key) {
+	for f := range state.Elements(key) {
 		switch meta.Type {
 		case event.TypeList:
 			e.Elements = append(e.Elements, text(f.Value))
