@@ -18,7 +18,8 @@
 //  2. Nothing that was deleted is back.
 //  3. In the end no expired key and no tombstone is stored, and no consumer retains the log.
 //  4. Both clusters have the users and the last script that the application has, and their Sentinels name the primary.
-//  5. A changefeed's topic passes verify, and its reader ends with the primary's counters.
+//  5. The topics of changes pass verify. A consumer that reads Kafka partitions at different speeds ends with the
+//     primary's counters, and gets each key's changes once and in order if the topic keeps its partitions.
 //  6. During a planned switch, no cluster takes a write after the target has taken one, and a third one never does.
 //     No lock and no value of a counter is granted twice.
 //  7. Exit code 0 of switchover means that the target is open. A switchover between standbys is refused.

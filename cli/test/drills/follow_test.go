@@ -3,7 +3,6 @@ package drills
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,8 +14,6 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cdc/kafka"
 	"github.com/zankv/zankv/cli/internal/repair/apply"
 )
 
@@ -86,63 +83,21 @@ func (d *drill) reconnect() {
 	}
 }
 
-// publish gives the primary a changefeed, which has to follow each switch.
+// publish gives the primary changefeeds, which have to follow each switch.
 func (d *drill) publish() {
 	d.topic = "kafka://" + d.kafka.broker + "/" + rand.Text()
-	d.run("zankv-cdc changefeed create -c orders --handover --nodes " + d.primary.GRPC + " --sink-uri " + d.topic)
+	d.createTopics()
 }
 
-// removeFenced removes the changefeed of an old primary, as its error says. It would retain the log there.
+// removeFenced removes the changefeeds of an old primary, as their errors say. They would retain the log there.
 func (d *drill) removeFenced() {
 	if d.topic == "" {
 		return
 	}
-	where := " -c orders --nodes " + d.standby.GRPC
-	if strings.Contains(d.run("zankv-cdc changefeed query"+where, 0, 1, 4).String(), "has taken over") {
-		d.run("zankv-cdc changefeed remove" + where)
-	}
-}
-
-// verifyTopic checks rule 5.
-func (d *drill) verifyTopic() {
-	if d.topic == "" {
-		return
-	}
-	d.await(2*time.Minute, func() (err error) {
-		folded := d.foldTopic()
-		for _, n := range d.names() {
-			if got, want := folded[n.key], d.keys[n]; n.db == 0 && n.table() == "counter" && got != want.fields[""].value {
-				err = errors.Join(err, fmt.Errorf("the topic has %s as %q, want %s", n, got, want))
-			}
-		}
-		return err
-	})
-	d.run("zankv-cdc verify " + d.topic)
-}
-
-// foldTopic returns the strings that a reader of the topic ends with.
-func (d *drill) foldTopic() map[string]string {
-	topic := sure(kafka.OpenTopic(d.ctx, sure(kafka.ParseURI(d.topic))(d), "", ""))(d)
-	defer topic.Close()
-	all := map[string]string{}
-	for partition, r := range sure(topic.Ends(d.ctx))(d) {
-		var fold event.Fold
-		var parser event.Parser
-		reader := topic.Reader(uint32(partition), r.First, r.End)
-		for m, err := reader.Next(d.ctx); !errors.Is(err, io.EOF); m, err = reader.Next(d.ctx) {
-			var line event.Line
-			if len(sure(m, err)(d).Value) > 0 {
-				d.must(parser.Parse(m.Value, &line))
-				fold.Line(&line)
-			}
-		}
-		d.must(fold.Err())
-		for _, key := range fold.Keys() {
-			var record struct{ Value any }
-			text, _ := fold.AppendState(nil, []byte(key), false)
-			d.must(json.Unmarshal(text, &record))
-			all[key] = fmt.Sprint(record.Value)
+	for _, t := range topics {
+		where := " -c " + t.id + " --nodes " + d.standby.GRPC
+		if strings.Contains(d.run("zankv-cdc changefeed query"+where, 0, 1, 4).String(), "has taken over") {
+			d.run("zankv-cdc changefeed remove" + where)
 		}
 	}
-	return all
 }

@@ -36,6 +36,9 @@ func TestDrills(t *testing.T) {
 			return k.Addr()
 		}
 	}
+	t.Run("topics across growths", func(t *testing.T) {
+		play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 1}}, (*drill).growWithTopics)
+	})
 	t.Run("death after the drain", func(t *testing.T) {
 		play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 1}}, (*drill).dieAfterDrain)
 	})

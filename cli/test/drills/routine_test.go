@@ -64,13 +64,14 @@ func (d *drill) undoMistake() {
 	}
 }
 
-// grow doubles a cluster's partitions. A changefeed's topic could then move to the other cluster no more.
+// grow doubles a cluster's partitions.
 func (d *drill) grow(c *cluster) {
-	if d.topic != "" || c.Partitions >= 4 || d.kafka != nil && c.Partitions > 1 {
+	if c.Partitions >= 4 || d.kafka != nil && c.Partitions > 1 {
 		return
 	}
 	d.tell("%s grows to %d partitions", c, 2*c.Partitions)
 	c.Grow(d.T, 2*c.Partitions)
 	d.work(20)
+	d.growAlike(c)
 	d.verify()
 }
