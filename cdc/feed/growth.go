@@ -2,6 +2,8 @@ package feed
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed/feedpb"
@@ -15,6 +17,14 @@ type StartSource interface {
 
 // ErrNoStart means that a replica doesn't have its partition's first state. Another one may.
 var ErrNoStart error = &Error{Kind: Elsewhere, What: "feed: the replica doesn't keep the state at the growth"}
+
+// allLackStart reports whether every replica has answered ErrNoStart. One that is still being opened may have the
+// state. Only an error's kind and text cross the network.
+func allLackStart(answers []error) bool {
+	return !slices.ContainsFunc(answers, func(err error) bool {
+		return !strings.Contains(err.Error(), ErrNoStart.Error())
+	})
+}
 
 // followGrowth returns an error if a request starts in the partitions that the namespace had before it grew. One that
 // starts at the growth's own position starts after it, because no event is there.

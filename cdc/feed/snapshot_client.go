@@ -29,8 +29,8 @@ type SnapshotConfig struct {
 	// Partitions is the count that the caller takes the namespace to have, or 0. If it has grown, the error is of kind
 	// Mismatch: the partition has only some of the keys that the caller expects.
 	Partitions uint32
-	// Start asks for the partition's first state after a growth, which is AtLeast. Replicas keep that for some minutes.
-	// Then the error is of kind Elsewhere. No other option about the content goes with it.
+	// Start asks for the partition's first state after a growth, which is AtLeast. Replicas keep that until the
+	// changefeeds have read it. Then the error is of kind Elsewhere. No other option about the content goes with it.
 	Start bool
 	// AfterKey leaves out all keys up to it. It is for a reader that has their rows from an earlier
 	// snapshot, and accepts another position for the rest.
@@ -172,7 +172,7 @@ func OpenSnapshot(ctx context.Context, cfg SnapshotConfig) (*SnapshotReader, err
 // in the log, so it was committed. After a restart of all replicas it is applied again some time
 // later. GiveUp or ctx bounds the wait for a mistyped position.
 func (r *SnapshotReader) passes(problem *Error) bool {
-	return problem.Kind == Ahead || problem.Kind == Elsewhere && !r.cfg.Start
+	return problem.Kind == Ahead || problem.Kind == Elsewhere && !allLackStart(r.search.round)
 }
 
 func (r *SnapshotReader) connect() error {

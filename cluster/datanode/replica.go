@@ -30,6 +30,7 @@ func (h replicaHost) ReplicaOptions(m *meta.Namespace, number int) partition.Opt
 		Observer: front, ScriptHost: front, TopKeysOff: n.admin.Surveys.TopKeysOff(m.Name),
 		Compactor: admin.Compactor{Optimizer: n.admin.Optimizer, Partition: id.String()},
 		Fence:     n.primary.Fence(m),
+		KeepStart: n.feeds.Growth().NeedsStart(m, uint32(number)),
 		NamesKeys: func() bool { return n.namesKeys(id.Namespace) },
 	}
 }

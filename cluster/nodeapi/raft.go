@@ -19,6 +19,8 @@ type RaftGroup struct {
 	Known     *KnownMetadata `json:"known_metadata,omitempty"` // nil from earlier releases
 	// Indexes is equal in replicas with the same definitions of secondary indexes, and empty if unknown.
 	Indexes string `json:"index_digest,omitempty"`
+	// KeepsStart says that the replica keeps its first state after a growth for a changefeed.
+	KeepsStart bool `json:"keeps_first_state,omitempty"`
 }
 
 // RaftMember names a replica and its node.

@@ -269,7 +269,6 @@ func (a *applier) replace(next func() (engine.Engine, error)) error {
 func (a *applier) release() error {
 	a.store.StopJobs()
 	a.readers.end()
-	a.start.drop(0)
 	a.store.DropRankings()
 	return a.endCopies()
 }

@@ -110,7 +110,6 @@ func Open(opts Options) (*Replica, error) {
 	}
 	if err := r.join(&state); err != nil {
 		if r.store != nil {
-			r.start.drop(0)
 			err = closeAfter(err, r.state.engine)
 		}
 		return nil, fmt.Errorf("partition %s: %w", r.name, err)
@@ -179,7 +178,7 @@ func (a *applier) begin() (state store.State, err error) {
 	if err := finishInstall(a.opts.Dir); err != nil {
 		return state, err
 	}
-	if err := a.adoptCopy(); err != nil {
+	if err := errors.Join(a.adoptCopy(), a.start.find(&a.opts)); err != nil {
 		return state, err
 	}
 	if state, ok := a.mayOpenLate(); ok {
@@ -196,7 +195,9 @@ func (a *applier) begin() (state store.State, err error) {
 		}
 	}
 	state = a.store.State()
-	a.keepStart()
+	if err := a.start.maybeKeep(a.store); err != nil {
+		return state, closeAfter(err, a.state.engine)
+	}
 	a.notePosition(&state)
 	return state, nil
 }

@@ -158,7 +158,6 @@ func (r *Replica) tick() error {
 	r.tendRankings(now)
 	r.tendCache(now)
 	r.activity.top.Age(now)
-	r.start.drop(keepStartFor)
 	r.snapshots.tidy(now)
 	r.snapshots.tidyRest(now)
 	return r.retainer.retain(now)

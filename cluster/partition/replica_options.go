@@ -37,6 +37,8 @@ type Options struct {
 	Preferred bool // this replica stands for election at once when the group is new
 	// Founding is set if the namespace has grown to its partitions. It goes before Voters.
 	Founding *Founding
+	// KeepStart says that a changefeed needs the state with which Founding begins.
+	KeepStart bool
 	// LogOnly reports whether a replica of the group, maybe this one, keeps only the log, without
 	// keys. It serves the feed, and never gets a vote. nil means that none does.
 	LogOnly func(replica uint64) bool

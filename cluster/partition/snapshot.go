@@ -22,6 +22,8 @@ import (
 //
 //	store          the state
 //	store.new      a complete, durable state that replaces store
+//	start          the first state after a growth, until the changefeeds have read it
+//	out-start      the same while it is written or deleted
 //	out-<n>        a checkpoint that is being sent, or may be requested again
 //	out-<n>-log    the same without keys, for replicas that keep only the log
 //	in-<n>         files of a snapshot that is arriving
@@ -33,6 +35,9 @@ const (
 	storeNewDir = "store.new"
 	outPrefix   = "out-"
 	inPrefix    = "in-"
+
+	startDir        = "start"
+	startScratchDir = outPrefix + "start"
 )
 
 // snapshots has the files of a replica's snapshots. It makes checkpoints for followers that are behind

@@ -27,12 +27,13 @@ type group struct {
 	seen       map[uint64]bool        // see steady
 	doubted    map[uint64]bool        // see soundness.mark
 	indexes    string                 // see nodeapi.RaftGroup
+	keepsStart bool                   // likewise
 }
 
 // newGroup returns the group that a node reported as its leader.
 func newGroup(leader meta.NodeID, r *nodeapi.RaftGroup) *group {
 	g := &group{leader: leader, replica: r.Stat.ID, term: r.Stat.Term, commit: r.Stat.Commit, progress: r.Stat.Progress, changeable: r.Conf != nil}
-	g.known, g.indexes = r.Known, r.Indexes
+	g.known, g.indexes, g.keepsStart = r.Known, r.Indexes, r.KeepsStart
 	if r.Conf != nil {
 		g.conf, g.voters, g.learners = r.Conf.Index, r.Conf.Voters, r.Conf.Learners
 		return g

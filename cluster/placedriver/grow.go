@@ -25,9 +25,14 @@ func (l *leader) settled(p *meta.Placement) bool {
 		!slices.ContainsFunc(p.Nodes, func(id meta.NodeID) bool { return !g.near(p.RaftIDs[id]) })
 }
 
-// waitsForGrowth reports whether a step has to wait until its namespace has grown. A replica that moves is copied anew.
-func waitsForGrowth(v *meta.View, step *placement.Step) bool {
-	order := v.Growing(&v.Namespaces[step.Partition.Namespace].Namespace)
+// waitsForGrowth reports whether a step has to wait for a growth. A replica that moves before it is copied again. One
+// that moves after it leaves the first state behind, which a changefeed may need.
+func waitsForGrowth(s *survey, step *placement.Step) bool {
+	optional := step.Kind == placement.Move && step.Cause == placement.Balance
+	if g := s.groups[step.Partition]; optional && g != nil && g.keepsStart {
+		return true
+	}
+	order := s.view.Growing(&s.view.Namespaces[step.Partition.Namespace].Namespace)
 	return order.Sealing || order.Partitions != 0 && step.Cause == placement.Balance
 }
 

@@ -132,7 +132,7 @@ func (l *leader) plan() error {
 	for _, step := range placement.Next(now.picture(), l.opts.Limits) {
 		held := now.settings.Held[step.Partition.String()] != 0 && step.Kind != placement.Remove
 		part := s.view.Partition(step.Partition)
-		if held || waitsForGrowth(s.view, &step) || !s.groups[step.Partition].steerable(&part.Placement) {
+		if held || waitsForGrowth(s, &step) || !s.groups[step.Partition].steerable(&part.Placement) {
 			continue
 		}
 		if step.Kind == placement.Remove && step.From == now.toRebuild(&part.Placement) {

@@ -294,6 +294,11 @@ func (a *attempt) snapshot() error {
 	if err := a.sameHistory(&base.Stamp); err != nil {
 		return err
 	}
+	if a.missesStart(&base) {
+		if err := a.beginGap(); err != nil {
+			return err
+		}
+	}
 	next := changefeed.Place{After: goOn(base.Stamp.Position), History: base.Stamp.History}
 	if next.After == base.Stamp.Position {
 		next.Chain, next.ChainKnown = base.Stamp.Chain, true

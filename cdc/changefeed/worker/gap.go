@@ -36,6 +36,12 @@ func (a *attempt) beginGap() error {
 	return &changefeed.Error{Stage: t.Stage, Code: t.Code, Final: true, What: t.Reason, Action: t.Action}
 }
 
+// missesStart reports whether a snapshot absorbs the first changes after a growth, because no replica has the first
+// state.
+func (a *attempt) missesStart(base *changefeed.Base) bool {
+	return a.grown && base.Stamp.Position != a.at.After && a.w.checkpoint().Position.Compare(a.at.After) < 0
+}
+
 // gapAfter returns a partition's record of gaps, given that the changes after a position are gone.
 func gapAfter(spec *changefeed.Spec, p *changefeed.Progress, after event.Position) *changefeed.Gap {
 	gap := changefeed.Gap{After: after, From: p.Time, Count: 1, Found: foundNow(spec)}

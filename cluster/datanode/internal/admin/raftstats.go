@@ -29,6 +29,7 @@ func (a raftGroups) raftStats(only string, leadersOnly bool) []nodeapi.RaftGroup
 			Members: raftMembers(conf.Voters, nodes), Learners: raftMembers(conf.Learners, nodes),
 			Conf: (*nodeapi.RaftConf)(&conf), Stat: statOf(&status),
 			Known: a.o.Meta.KnownOf(r.Namespace.Config.Name, int(r.Partition())), Indexes: r.IndexDigest(),
+			KeepsStart: r.Growth().KeepsStart(),
 		})
 	}
 	return all

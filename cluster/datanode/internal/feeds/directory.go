@@ -192,7 +192,7 @@ func (s source) OpenState(afterKey []byte, full bool) (feed.StateReader, error) 
 
 // OpenStart implements feed.StartSource.
 func (s source) OpenStart() (feed.StateReader, error) {
-	r, err := s.Replica.OpenStart()
+	r, err := s.Replica.Growth().OpenStart()
 	if errors.Is(err, partition.ErrNoStart) {
 		return nil, feed.ErrNoStart
 	}

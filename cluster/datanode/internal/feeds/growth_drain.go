@@ -50,7 +50,8 @@ func (g Growth) KeepsUp(ns *meta.Namespace, order meta.Growing, partition uint32
 			return fmt.Errorf("changefeed %s: %s", d.Spec.ID, reason)
 		}
 		// A sink that lingers for long hurries only at the seal.
-		if err := d.delivered(partition, recent); err != nil && d.Progress[partition].LingerSeconds <= mostLag {
+		lingers := d.Progress[partition].LingerSeconds > mostLag && !needsStart(d.Feed, ns, partition)
+		if err := d.delivered(partition, recent); err != nil && !lingers {
 			return err
 		}
 	}

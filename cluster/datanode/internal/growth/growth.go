@@ -63,6 +63,7 @@ func (s *Service) Run(ctx context.Context) error {
 	defer group.Wait()
 	// Opening the stores of copies takes a while, and must not delay a hold.
 	group.Go(func() { s.follow(ctx, s.copies.tend) })
+	group.Go(func() { s.follow(ctx, starts{&s.o}.tend) })
 	s.follow(ctx, func(v *meta.View) time.Duration { return s.holds.tend(ctx, v, &group) })
 	return nil
 }
