@@ -60,10 +60,17 @@ func (w *worker) saveDue(p *changefeed.Progress, now time.Time) bool {
 		return true
 	case p.State == changefeed.Warning && (p.Trouble.Code != k.saved.Trouble.Code || p.Trouble.Code == changefeed.CodeRegistry):
 		return true
-	case p.Chain != k.saved.Chain, p.Figures.LagEntries > 0 && p.Figures.LagSeconds > 0:
+	case p.Chain != k.saved.Chain, p.Figures.LagEntries > 0 && p.Figures.LagSeconds > 0, misleads(&k.saved, p):
 		return since >= w.o.SaveEvery && k.paidFor.Sub(now) <= (savesInARow-1)*w.o.SavesEvery
 	}
 	return since >= w.o.RestEvery
+}
+
+// misleads reports whether a saved progress shows a lag that is gone, or lacks a checkpoint in the present history.
+// The chain doesn't tell: after a growth it stays zero until a partition's first write.
+func misleads(saved, p *changefeed.Progress) bool {
+	return saved.Figures.LagEntries > 0 && p.Figures.LagEntries == 0 || saved.History != p.History ||
+		saved.Time == 0 && p.Time != 0
 }
 
 // save saves the progress, unless the claim is known to be lost.
@@ -242,7 +249,7 @@ func (w *worker) measure(now time.Time, l *lag, head *changefeed.Head, headAt ti
 	}
 	s.Held = head.Held[w.spec.Consumer()]
 	if head.Last.Index > l.position.Index && head.Applied.Index > l.position.Index { // later entries are no events
-		f.LagEntries = head.Applied.Index - l.position.Index
+		f.LagEntries = head.Applied.Index - min(w.lagsFrom(l.position, head), head.Applied.Index-1)
 	}
 	if l.pending {
 		f.LagEntries = max(f.LagEntries, 1)
@@ -266,6 +273,14 @@ func (w *worker) measure(now time.Time, l *lag, head *changefeed.Head, headAt ti
 	if s.Linger = time.Duration(w.meter.Linger.Load()).Seconds(); f.LagSeconds < s.Linger+1 {
 		f.ETASeconds = max(f.ETASeconds, 0) // it grows until the next write
 	}
+}
+
+// lagsFrom returns the index after which the sink lacks entries. A growth skips a million indexes or more.
+func (w *worker) lagsFrom(reached event.Position, head *changefeed.Head) uint64 {
+	if l := w.lineage(); l != nil {
+		return max(reached.Index, l.Growth.Start.Index)
+	}
+	return cmp.Or(reached.Index, head.Oldest.Index)
 }
 
 // seconds returns the age of the oldest change that the sink lacks, or 0 if it has everything.

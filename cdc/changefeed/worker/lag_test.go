@@ -12,7 +12,7 @@ import (
 func TestLagEndsAtTheLastEvent(t *testing.T) {
 	at := func(index uint64) event.Position { return event.Position{Term: 1, Index: index} }
 	for last, want := range map[uint64]uint64{5: 0, 6: 4} {
-		w := &worker{spec: &changefeed.Spec{}}
+		w := &worker{o: new(Options), spec: &changefeed.Spec{}}
 		var s Signs
 		w.measure(time.Now(), &lag{position: at(5)}, &changefeed.Head{Applied: at(9), Last: at(last)}, time.Now(), &s)
 		if s.Figures.LagEntries != want {
