@@ -128,6 +128,14 @@ func TestPositionsAcrossGrowths(t *testing.T) {
 		to.Kill()
 	}
 	tr.do(tr.CDC, "verify", archive)
+	for i := range 8 { // the keys end up in all four partitions
+		said := tr.do(tr.CDC, "history", fmt.Sprint("list:", 10+i), "--nodes", a.grpc, "--database", "0",
+			"--archive", "file://"+archive)
+		if strings.Count(said, "rpush") != 4 || strings.Count(said, "The namespace grew") != 2 ||
+			strings.Contains(said, "missing") || strings.Contains(said, "recreated") {
+			t.Errorf("want four pushes and two growths:\n%s", said)
+		}
+	}
 	tr.await("one range of moments from the backup on", func() error {
 		var report struct{ Restorable []struct{ To time.Time } }
 		said := tr.do(tr.Backup, "verify", "--json", dir)

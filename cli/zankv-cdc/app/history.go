@@ -177,5 +177,8 @@ func locate(ctx context.Context, cluster *client.Cluster, cfg *history.Config) e
 	}
 	cut := store.Partitioning{Hash: top.Hash, Partitions: uint32(len(top.Partitions))}
 	cfg.Feed.Partition, cfg.Cluster = cut.PartitionOf(cfg.Key), top.Cluster
+	cfg.PartitionAmong = func(partitions uint32) uint32 {
+		return store.Partitioning{Hash: top.Hash, Partitions: partitions}.PartitionOf(cfg.Key)
+	}
 	return nil
 }

@@ -28,6 +28,8 @@ type Config struct {
 	// Feed names the nodes and the key's partition.
 	Feed feed.Config
 	Key  []byte
+	// PartitionAmong returns the key's partition before a growth, when the namespace had so many.
+	PartitionAmong func(partitions uint32) uint32
 	// Archive is the URI of an archive of the namespace; "" for none. Cluster stands for {cluster} in it.
 	Archive, Cluster string
 	// Since leaves out earlier changes, and Until those from that time on. Zero leaves out none.
@@ -57,7 +59,8 @@ type run struct {
 	next    uint32
 	of      event.History
 	found   int
-	damage  error // of the archive
+	damage  error   // of the archive
+	growths growths // likewise
 }
 
 // ErrDamaged marks the error of a history that was printed, although its archive is damaged.
@@ -171,10 +174,22 @@ func (r *run) log(ctx context.Context, from feed.From) error {
 }
 
 // archive reads the archive to its end.
-func (r *run) archive(ctx context.Context) error {
-	in, err := archive.Open(r.Archive, r.Feed.Namespace, r.Feed.Partition, archive.ReadOptions{Cluster: r.Cluster})
+func (r *run) archive(ctx context.Context) (err error) {
+	if r.growths, err = readGrowths(ctx, r.Config); err != nil {
+		return err
+	}
+	for _, e := range r.growths.eras(r.Config) {
+		if err := r.readEra(ctx, e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *run) readEra(ctx context.Context, e era) error {
+	in, err := archive.Open(r.Archive, r.Feed.Namespace, e.partition, archive.ReadOptions{Cluster: r.Cluster})
 	if errors.Is(err, fs.ErrNotExist) {
-		r.remark("The archive has nothing of partition %d.", r.Feed.Partition)
+		r.remark("The archive has nothing of partition %d.", e.partition)
 		return nil
 	}
 	if err != nil {
@@ -191,7 +206,7 @@ func (r *run) archive(ctx context.Context) error {
 		}
 		text, where, err := lines.Next()
 		if errors.Is(err, io.EOF) {
-			r.reached, r.damage = in.Newest(), cmp.Or(check.result(), in.Damage())
+			r.reached, r.damage = in.Newest(), cmp.Or(r.damage, check.result(), in.Damage())
 			return nil
 		}
 		if err != nil {
@@ -200,6 +215,13 @@ func (r *run) archive(ctx context.Context) error {
 		if err := parser.Parse(text, &l); err != nil {
 			return fmt.Errorf("archive: %s: %w", where, err)
 		}
+		if index := l.Stamp.Position.Index; index >= e.until {
+			r.damage = cmp.Or(r.damage, check.result())
+			return nil
+		} else if index < e.from {
+			continue
+		}
+		e.from = 0 // a partition that is recreated later has low indexes again
 		check.add(&l, parser.Names, where)
 		if err := r.archived(&l, parser.Names); err != nil {
 			return err
@@ -210,7 +232,11 @@ func (r *run) archive(ctx context.Context) error {
 // archived handles a line of the archive. An archive may repeat events, and go on with a snapshot
 // where it lost its place in the log.
 func (r *run) archived(l *event.Line, names event.Names) error {
-	if l.Stamp.History.Differs(r.of) {
+	missingAfter := l.Stamp.Prev
+	if g := r.growths.between(r.reached, l.Stamp.Position); g != nil && l.Stamp.History.Differs(r.of) {
+		r.remark("The namespace grew from %d to %d partitions at %s.", g.From, g.To, moment(g.Time))
+		missingAfter = g.Start
+	} else if l.Stamp.History.Differs(r.of) {
 		r.remark("The partition was recreated at %s, so its positions start over.", moment(l.Time))
 		r.reached, r.next = event.Position{}, 0
 	}
@@ -225,8 +251,9 @@ func (r *run) archived(l *event.Line, names event.Names) error {
 	if r.begins("archive", l); l.Time < r.since() || r.late(l.Time) {
 		return nil
 	}
-	if l.Kind == event.LineSnapshotBegin && !l.Stamp.Prev.IsZero() {
-		r.remark("Changes between %s and %s are missing in the archive, which has the state after them.", l.Stamp.Prev, l.Stamp.Position)
+	if l.Kind == event.LineSnapshotBegin && !missingAfter.IsZero() && !r.growths.startAt(l.Stamp.Position) {
+		r.remark("Changes between %s and %s are missing in the archive, which has the state after them.",
+			missingAfter, l.Stamp.Position)
 	}
 	if (l.Kind == event.LineChange || l.Kind == event.LineSnapshotRow) && l.Mutation.Concerns(r.Key) {
 		// Lines don't tell how many elements are left, so only some removals are known as such.
