@@ -88,13 +88,32 @@ func describeGrowth(r *growth.Report) string {
 	if len(r.Disks) > 0 {
 		lines = append(lines, "other readers of the feed: a position from before the growth gets an error")
 	}
-	if r.From == 1 && len(r.Disks) > 0 && len(r.Spanning) == 0 {
-		lines = append(lines, "since the nodes' start, no client has used a command that will span partitions")
+	if len(r.Disks) > 0 && r.To%r.From == 0 {
+		lines = append(lines, describeWatch(r)...)
 	}
 	for _, o := range r.Obstacles {
 		lines = append(lines, "obstacle: "+withRemedy(o))
 	}
 	return strings.Join(lines, "\n")
+}
+
+// tellingSeconds is how long nodes must have watched the commands until the absence of one means something.
+const tellingSeconds = 3600
+
+// describeWatch says how far the search for commands that will span partitions reaches.
+func describeWatch(r *growth.Report) (lines []string) {
+	const unchecked = "not checked for commands that will span partitions: "
+	watched := term.Seconds(float64(r.WatchedSeconds))
+	if r.WatchedSeconds < tellingSeconds {
+		lines = append(lines, unchecked+"all but the last "+watched+", since a node's start or a growth")
+	}
+	for _, unseen := range r.Unseen {
+		lines = append(lines, unchecked+term.Plain(unseen))
+	}
+	if len(lines) == 0 && len(r.Spanning) == 0 {
+		return []string{"in the last " + watched + ", no client has used a command here that will span partitions"}
+	}
+	return lines
 }
 
 func withRemedy(o nodeapi.Obstacle) string {

@@ -23,6 +23,9 @@ type Growth struct {
 	Readers   []Reader   `json:"readers,omitempty"`
 	// Spanning are the commands that the node's clients have used since its start, and that would span partitions.
 	Spanning []string `json:"spanning,omitempty"`
+	// WatchedSeconds is the time that Spanning covers. Release 1.2.0 names none. Unseen says which commands it lacks.
+	WatchedSeconds int64    `json:"watched_seconds,omitempty"`
+	Unseen         []string `json:"unseen,omitempty"`
 }
 
 // Copy describes a replica, and its copies for the new partitions.

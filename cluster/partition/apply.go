@@ -64,6 +64,7 @@ type applier struct {
 	needed         chan struct{}
 	readers        stateReaders
 	start          startState
+	replicated     replicatedSpans
 	demand         demand
 	uncached       atomic.Bool // the cache of rows has missed before the last tick
 	calls          storeCalls
@@ -141,6 +142,7 @@ func (a *applier) add(e *raftpb.Entry, confState []byte, ev *event.Event) error 
 	}
 	a.noteChanges(ev)
 	a.noteDeleted(ev)
+	a.replicated.noteEvent(ev.Mutations, a.opts.Cut)
 	a.countChanges(ev, e.Index)
 	return a.apply.Event(pos, ev)
 }

@@ -94,7 +94,7 @@ func (c *conn) keyed(spec *command.Spec, args [][]byte, stale bool) (problem str
 			problem = c.prepareScript(t.ns, spec, args)
 		}
 		if problem == "" {
-			c.noteSpanning(t.ns, spec, args, &keys)
+			c.noteSpanning(&t, spec, args, &keys)
 			c.round.spreadScript(t.ns, spec, args)
 			c.round.single(&t, spec, args, false)
 		}
@@ -109,7 +109,7 @@ func (c *conn) keyed(spec *command.Spec, args [][]byte, stale bool) (problem str
 		return problem
 	}
 	c.noteRead(t.ns, spec, args)
-	c.noteSpanning(t.ns, spec, args, &keys)
+	c.noteSpanning(&t, spec, args, &keys)
 	if spec.Flags&command.Scripted != 0 {
 		if problem := c.prepareScript(t.ns, spec, args); problem != "" {
 			return problem

@@ -33,7 +33,7 @@ func runTransaction(c *conn, args [][]byte) (problem string) {
 		}
 	}
 	at, watched := c.tx.assemble()
-	c.noteSpanningExec(at.ns, items, watched)
+	c.noteSpanningExec(&at, items, watched)
 	c.tx.end()
 	switch {
 	case dirty:

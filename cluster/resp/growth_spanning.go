@@ -1,110 +1,102 @@
 package resp
 
 import (
-	"maps"
-	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/store"
 )
 
-// Spanning remembers which commands clients have used in a namespace of one partition, that would not stay within
-// one partition of several. Any goroutine may call its methods.
+// Spanning remembers which of the clients' commands would span partitions after a growth. Any goroutine may call its
+// methods.
 type Spanning struct {
-	mu   sync.Mutex
-	seen map[string]map[string]bool // by namespace and command
+	usages sync.Map // *Usage by usageKey
+}
+
+// Usage describes the commands in one namespace, since the server's start or the namespace's last growth.
+type Usage struct {
+	store.Spans // "exec" stands for transactions
+	// Scripts says that scripts have run in one of several partitions. Spans lacks their undeclared keys.
+	Scripts atomic.Bool
 }
 
 // Spanning returns what the server has seen since its start.
 func (s *Server) Spanning() *Spanning { return &s.spanning }
 
-// Commands returns the names of a namespace's commands, in order. "exec" stands for transactions.
-func (s *Spanning) Commands(namespace string) []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Sorted(maps.Keys(s.seen[namespace]))
+// Of returns a namespace's usage.
+func (s *Spanning) Of(ns *Namespace) *Usage {
+	key := usageKey{ns.Name, ns.MagicCode, ns.Partitions}
+	u, ok := s.usages.Load(key)
+	if !ok {
+		u, _ = s.usages.LoadOrStore(key, new(Usage))
+	}
+	return u.(*Usage)
 }
 
-func (s *Spanning) add(namespace, name string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.seen == nil {
-		s.seen = map[string]map[string]bool{}
-	}
-	if s.seen[namespace] == nil {
-		s.seen[namespace] = map[string]bool{}
-	}
-	s.seen[namespace][name] = true
+type usageKey struct {
+	name       string
+	magic      int64
+	partitions int
 }
 
-// spanned lists the commands that a connection has reported to Spanning, so that each takes the lock only once.
+// spanned is the usage that a connection has needed last.
 type spanned struct {
 	ns    *Namespace
-	specs []*command.Spec
+	usage *Usage
 }
 
-func (s *spanned) has(ns *Namespace, spec *command.Spec) bool {
-	return s.ns == ns && slices.Contains(s.specs, spec)
-}
-
-func (s *spanned) add(srv *Server, ns *Namespace, spec *command.Spec) {
+func (s *spanned) of(srv *Server, ns *Namespace) *Usage {
 	if s.ns != ns {
-		*s = spanned{ns: ns}
+		*s = spanned{ns, srv.spanning.Of(ns)}
 	}
-	s.specs = append(s.specs, spec)
-	srv.spanning.add(ns.Name, spec.Name)
+	return s.usage
 }
 
-// apart reports whether two keys may get different partitions.
-func apart(ns *Namespace, a, b []byte) bool {
-	if ns.Hash == store.HashCRC16 {
-		return store.Slot(a) != store.Slot(b)
-	}
-	return string(a) != string(b)
-}
-
-// noteSpanning looks at a command of a namespace with one partition. Any script counts, because only there it may use
-// keys that it doesn't declare.
-func (c *conn) noteSpanning(ns *Namespace, spec *command.Spec, args [][]byte, keys *keyList) {
-	spans := spec.Flags&command.Scripted != 0
-	if ns.Partitions > 1 || keys.n < 2 && !spans || c.spanned.has(ns, spec) {
+// addKeys adds a command's keys to a span. With one partition, a script may use any key without declaring it.
+func (u *Usage) addKeys(to *store.Span, ns *Namespace, spec *command.Spec, args [][]byte, keys *keyList) {
+	scripted := spec.Flags&command.Scripted != 0
+	if spec.Scope == command.ScopeNamespace || scripted && ns.Partitions == 1 {
+		to.AddAll()
 		return
 	}
-	for n := 1; n < keys.n && !spans; n++ {
-		spans = apart(ns, args[keys.pos(0)], args[keys.pos(n)])
+	if scripted && !u.Scripts.Load() {
+		u.Scripts.Store(true)
 	}
-	if spans {
-		c.spanned.add(c.srv, ns, spec)
+	for n := range keys.n {
+		to.Add(args[keys.pos(n)])
+	}
+}
+
+// noteSpanning looks at a script, or at a command with several keys in one partition.
+func (c *conn) noteSpanning(t *target, spec *command.Spec, args [][]byte, keys *keyList) {
+	if keys.n < 2 && spec.Flags&command.Scripted == 0 || t.spread != spreadOne {
+		return
+	}
+	if u := c.spanned.of(c.srv, t.ns); !u.AlwaysBroken(spec.Name) {
+		span := store.Span{Hash: t.ns.Hash}
+		u.addKeys(&span, t.ns, spec, args, keys)
+		u.Note(spec.Name, span, uint32(t.ns.Partitions))
 	}
 }
 
 // noteSpanningExec is noteSpanning for a transaction.
-func (c *conn) noteSpanningExec(ns *Namespace, items []queuedCommand, watched []command.Watch) {
-	if ns == nil || ns.Partitions > 1 || c.spanned.has(ns, command.Exec) {
+func (c *conn) noteSpanningExec(at *transactionTarget, items []queuedCommand, watched []command.Watch) {
+	if at.ns == nil || at.scattered && at.ns.Partitions > 1 {
 		return
 	}
-	var first []byte
-	spans := false
-	see := func(key []byte) {
-		if first == nil {
-			first = key
-		}
-		spans = spans || apart(ns, first, key)
+	u, span := c.spanned.of(c.srv, at.ns), store.Span{Hash: at.ns.Hash}
+	if u.AlwaysBroken(command.Exec.Name) {
+		return
 	}
 	for _, w := range watched {
-		see(w.Key)
+		span.Add(w.Key)
 	}
 	for i := range items {
 		if it := &items[i]; it.ns != nil {
 			keys := c.router.keysOf(it.Spec, it.Args)
-			spans = spans || it.Spec.Scope == command.ScopeNamespace || it.Spec.Flags&command.Scripted != 0
-			for n := range keys.n {
-				see(it.Args[keys.pos(n)])
-			}
+			u.addKeys(&span, at.ns, it.Spec, it.Args, &keys)
 		}
 	}
-	if spans {
-		c.spanned.add(c.srv, ns, command.Exec)
-	}
+	u.Note(command.Exec.Name, span, uint32(at.ns.Partitions))
 }

@@ -26,9 +26,11 @@ type Report struct {
 	Obstacles []nodeapi.Obstacle `json:"obstacles"`
 	Disks     []Disk             `json:"disks"`
 	Readers   []nodeapi.Reader   `json:"readers"`
-	// Spanning are the commands that clients have used since the nodes' start, and that would span partitions. Nodes
-	// note them only in a namespace of one partition.
-	Spanning []string `json:"spanning"`
+	// Spanning are the commands in use whose keys share a partition, and wouldn't afterwards. All nodes have watched
+	// the commands for WatchedSeconds. Unseen says which commands they can't know.
+	Spanning       []string `json:"spanning"`
+	WatchedSeconds int64    `json:"watched_seconds"`
+	Unseen         []string `json:"unseen,omitempty"`
 
 	// bytes is the size of all replicas, and copied the part of it that the copies have passed.
 	bytes, copied float64
@@ -110,7 +112,11 @@ func (r *Report) add(id meta.NodeID, a answer[nodeapi.Growth], family []*meta.Na
 	if a.err != nil {
 		r.complete = false
 		r.obstruct(seeHealth, "%v", a.err)
+		r.Unseen = append(r.Unseen, fmt.Sprintf("the clients of node %d", id))
 		return
+	}
+	if len(r.Disks) == 0 || a.value.WatchedSeconds < r.WatchedSeconds {
+		r.WatchedSeconds = a.value.WatchedSeconds
 	}
 	disk, complete := Disk{Node: id, Room: a.value.Room}, map[string]bool{}
 	for _, c := range a.value.Copies {
@@ -125,14 +131,18 @@ func (r *Report) add(id meta.NodeID, a answer[nodeapi.Growth], family []*meta.Na
 	}
 	r.Obstacles = append(r.Obstacles, a.value.Obstacles...)
 	r.Readers = append(r.Readers, a.value.Readers...)
-	r.Spanning = append(r.Spanning, a.value.Spanning...)
+	if r.To%r.From == 0 { // nodes know nothing of other counts
+		r.Spanning = append(r.Spanning, a.value.Spanning...)
+	}
+	r.Unseen = append(r.Unseen, a.value.Unseen...)
 }
 
 // tidy removes what several nodes have said, and adds the readers that the order may not drop.
 func (r *Report) tidy(order meta.Growing) {
 	slices.Sort(r.Spanning)
+	slices.Sort(r.Unseen)
 	slices.SortFunc(r.Readers, func(a, b nodeapi.Reader) int { return cmp.Compare(a.Name, b.Name) })
-	r.Spanning, r.Readers = slices.Compact(r.Spanning), slices.Compact(r.Readers)
+	r.Spanning, r.Unseen, r.Readers = slices.Compact(r.Spanning), slices.Compact(r.Unseen), slices.Compact(r.Readers)
 	for _, reader := range r.Readers {
 		if reader.Dropped && !order.DropReaders {
 			r.obstruct("allow that with --drop-readers", "%s would lose the position", reader.Name)

@@ -32,9 +32,9 @@ func (s *Service) describe(w http.ResponseWriter, r *http.Request) {
 		s.describeReplica(&g, h, uint32(partitions))
 	}
 	for _, ns := range family {
-		g.Spanning = append(g.Spanning, s.o.Front.Spanning().Commands(ns.Meta.Name)...)
 		s.o.Feeds.Growth().Describe(r.Context(), &g, &ns.Meta, uint32(partitions), r.FormValue("check") == "true")
 	}
+	s.spanning.describe(&g, family, uint32(partitions))
 	nodeapi.Reply(w, g)
 }
 

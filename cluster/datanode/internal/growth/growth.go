@@ -35,9 +35,10 @@ type Options struct {
 
 // Service is the node's part in all growths.
 type Service struct {
-	o      Options
-	copies copies
-	holds  holds
+	o        Options
+	copies   copies
+	holds    holds
+	spanning spanning
 }
 
 // New returns a Service that does nothing until Run.
@@ -45,6 +46,7 @@ func New(o Options) *Service {
 	s := &Service{o: o}
 	s.copies = copies{o: &s.o, changing: semaphore.NewWeighted(meta.MaxGrownPartitions), failed: map[string]failure{}}
 	s.holds = holds{o: &s.o, byName: map[string]*hold{}}
+	s.spanning = spanning{o: &s.o, started: time.Now()}
 	return s
 }
 
