@@ -44,13 +44,19 @@ func (c *Cluster) order(partitions int) growth.Order {
 // Obstacles describes those that the dry run of a growth finds.
 func (c *Cluster) Obstacles(t *testing.T, partitions int) string {
 	t.Helper()
+	return fmt.Sprint(c.DryRun(t, partitions).Obstacles)
+}
+
+// DryRun returns the report on a growth.
+func (c *Cluster) DryRun(t *testing.T, partitions int) *growth.Report {
+	t.Helper()
 	g, disconnect := c.grower()
 	defer disconnect()
 	o := c.order(partitions)
 	o.DryRun = true
 	r, err := g.Order(t.Context(), o)
 	must(t, err)
-	return fmt.Sprint(r.Obstacles)
+	return r
 }
 
 // Grow multiplies the partitions of Namespace.
