@@ -137,7 +137,7 @@ func (c *conn) awaitPause(write bool) {
 			return
 		}
 		c.round.finish()
-		c.working.Store(false)
+		c.working.Store(0)
 		c.flush()
 		c.meter.account()
 		c.rest()
@@ -152,7 +152,7 @@ func (c *conn) awaitPause(write bool) {
 		timer.Stop()
 		c.srv.stats.blocked.Add(-1)
 		c.resume()
-		c.working.Store(true)
+		c.working.Store(c.srv.holds.stamp())
 		c.meter.restart()
 		c.refresh()
 		if c.closing = c.closing || c.killed.Load() || c.out.broken != nil; c.closing {

@@ -31,11 +31,11 @@ type conn struct {
 	gone        atomic.Bool            // the connection is closed
 	monitor     atomic.Bool            // MONITOR
 	tracking    tracking
-	described   *Replica    // REPLCONF
-	copying     atomic.Bool // PSYNC
-	closing     bool        // the connection ends after this round
-	until       time.Time   // when the client of a closing server must have sent its command
-	working     atomic.Bool // a round is under way: see Holds.Quiet
+	described   *Replica      // REPLCONF
+	copying     atomic.Bool   // PSYNC
+	closing     bool          // the connection ends after this round
+	until       time.Time     // when the client of a closing server must have sent its command
+	working     atomic.Uint64 // Holds.stamp of the round that is under way, or 0
 	spanned     spanned
 	killed      atomic.Bool          // CLIENT KILL
 	dismissed   atomic.Bool          // see Server.Dismiss
@@ -95,10 +95,10 @@ func (c *conn) serve() (idle bool) {
 func (c *conn) answer() bool {
 	for more := true; more; {
 		var err error
-		c.working.Store(true)
+		c.working.Store(c.srv.holds.stamp())
 		more, err = c.parse()
 		c.round.finish()
-		c.working.Store(false)
+		c.working.Store(0)
 		if err != nil {
 			c.protocolError(err)
 		}
@@ -144,7 +144,7 @@ func (c *conn) parse() (more bool, err error) {
 	c.ahead.restart()
 	c.refresh()
 	for n := 0; !c.closing; n++ {
-		if n == roundLimit || c.round.full() {
+		if n == roundLimit || c.round.full() || c.working.Load() != c.srv.holds.stamp() {
 			return true, nil
 		}
 		args, whole, err := c.in.next(c.session.strict)

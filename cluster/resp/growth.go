@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cluster/command"
@@ -16,11 +17,22 @@ import (
 // and are routed again. Any goroutine may call its methods.
 type Holds struct {
 	srv *Server
-	mu  struct {
+	// changes counts the holds and releases. A round ends at its next command after one.
+	changes atomic.Uint64
+	mu      struct {
 		sync.Mutex
-		until map[string]chan struct{} // by namespace, without databases; closed at the release
+		byHome map[string]hold // by namespace, without databases
 	}
 }
+
+type hold struct {
+	until chan struct{} // closed at the release
+	stamp uint64        // the rounds from this one on know of the hold
+	tick  int64         // when it began
+}
+
+// stamp returns the value of conn.working for a round that begins. It is never 0.
+func (h *Holds) stamp() uint64 { return h.changes.Load() + 1 }
 
 // Holds returns the server's holds.
 func (s *Server) Holds() *Holds { return &s.holds }
@@ -29,41 +41,31 @@ func (s *Server) Holds() *Holds { return &s.holds }
 func (h *Holds) Hold(home string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.mu.until == nil {
-		h.mu.until = map[string]chan struct{}{}
+	if h.mu.byHome == nil {
+		h.mu.byHome = map[string]hold{}
 	}
-	if h.mu.until[home] == nil {
-		h.mu.until[home] = make(chan struct{})
+	if h.mu.byHome[home].until == nil {
+		h.srv.setHook(hookGrowth, true) // first, so that a round with the new stamp finds it
+		h.changes.Add(1)
+		h.mu.byHome[home] = hold{make(chan struct{}), h.stamp(), h.srv.tick.Load()}
 	}
-	h.srv.setHook(hookGrowth, true)
 }
 
 // Release ends a hold, if there is one.
 func (h *Holds) Release(home string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if until := h.mu.until[home]; until != nil {
+	if until := h.mu.byHome[home].until; until != nil {
 		for _, at := range h.srv.tracked.partitions() { // their keys may have gone to other partitions
 			if isOfFamily(at.namespace, home) {
 				h.srv.tracked.dropAll(at)
 			}
 		}
+		h.changes.Add(1)
 		close(until)
-		delete(h.mu.until, home)
-		h.srv.setHook(hookGrowth, len(h.mu.until) > 0)
+		delete(h.mu.byHome, home)
+		h.srv.setHook(hookGrowth, len(h.mu.byHome) > 0)
 	}
-}
-
-// Quiet reports whether the rounds that began before a hold are over.
-func (h *Holds) Quiet(home string) bool {
-	return !slices.ContainsFunc(h.srv.connections(), func(c *conn) bool {
-		if !c.working.Load() || c.blocked.Load() != nil || c.copying.Load() {
-			return false
-		}
-		c.session.mu.Lock()
-		defer c.session.mu.Unlock()
-		return c.session.mu.home == "" || isOfFamily(c.session.mu.home, home)
-	})
 }
 
 // isOfFamily reports whether a name is that of a namespace or of one of its databases.
@@ -80,9 +82,9 @@ func isOfFamily(name, home string) bool {
 func (h *Holds) on(name string) <-chan struct{} {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for home, until := range h.mu.until {
+	for home, held := range h.mu.byHome {
 		if isOfFamily(name, home) {
-			return until
+			return held.until
 		}
 	}
 	return nil
@@ -102,7 +104,11 @@ func (c *conn) holdOf(spec *command.Spec, args [][]byte) <-chan struct{} {
 		return c.srv.holds.on(home)
 	}
 	names := map[string]bool{}
-	for _, arg := range args[1:] { // any of them may be a key with its namespace
+	candidates := args[1:]                               // any of them may be a key with its namespace
+	if keys := c.router.keysOf(spec, args); keys.n > 0 { // all keys have the same one
+		candidates = args[keys.pos(0):][:1]
+	}
+	for _, arg := range candidates {
 		if name, _, ok := bytes.Cut(arg[:min(len(arg), maxTable+1)], []byte{':'}); ok {
 			names[string(name)] = true
 		}
@@ -124,7 +130,7 @@ func (c *conn) holdOf(spec *command.Spec, args [][]byte) <-chan struct{} {
 func (c *conn) awaitHold(spec *command.Spec, args [][]byte) {
 	for until := c.holdOf(spec, args); until != nil && !c.closing; until = c.holdOf(spec, args) {
 		c.round.finish()
-		c.working.Store(false)
+		c.working.Store(0)
 		c.flush()
 		c.meter.account()
 		c.rest()
@@ -134,7 +140,7 @@ func (c *conn) awaitHold(spec *command.Spec, args [][]byte) {
 			c.closing = true
 		}
 		c.resume()
-		c.working.Store(true)
+		c.working.Store(c.srv.holds.stamp())
 		c.meter.restart()
 		c.refresh()
 	}

@@ -24,6 +24,8 @@ type output struct {
 	buf     []byte       // replies that are ready but not written
 	broken  error        // the write error that ended the connection
 	writing atomic.Int64 // tick at which the current write began; 0 if there is none
+	// reading counts the reads that wait for the client to take a part. Each keeps its replica from closing.
+	reading atomic.Int32
 	// account pays for the replies of a round while they are built, wait and are written.
 	account command.Account
 	// putFirst writes the names of changed keys before the replies that aren't written yet. It is nil if the
@@ -124,6 +126,8 @@ func (o *output) add(b []byte) {
 
 // spill writes a part of the current reply to the client, after the replies that are ready.
 func (o *output) spill(part []byte) error {
+	o.reading.Add(1)
+	defer o.reading.Add(-1)
 	if !o.spilled && o.putFirst != nil {
 		o.putFirst()
 	}

@@ -23,6 +23,8 @@ func arrayLackedMemory(k *call, later []*call) bool {
 // streamArray answers such a call when its turn has come. Each partition reads its keys from one snapshot, and
 // pauses after each part until the client has taken the part's elements.
 func (rd *round) streamArray(k *call) {
+	rd.out.reading.Add(1)
+	defer rd.out.reading.Add(-1)
 	k.Reply.Buf = append(k.Reply.Buf[:0], failure(k).Reply.Buf...) // the reply if a partition doesn't begin
 	for _, part := range k.parts {
 		part.Reply.Rewind(0)

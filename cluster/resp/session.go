@@ -2,6 +2,7 @@ package resp
 
 import (
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -54,6 +55,8 @@ type session struct {
 		resp3                     bool
 		noEvict, noTouch          bool
 		name, libName, libVersion string
+
+		named []string // the namespaces that its keys have named (shared port)
 	}
 }
 
@@ -156,6 +159,11 @@ func (s *session) namespace(name, cmd, key []byte) (*Namespace, string) {
 	}
 	if problem := s.keysRefusal(ns); problem != "" {
 		return nil, problem
+	}
+	if !slices.Contains(s.mu.named, ns.Name) {
+		s.mu.Lock()
+		s.mu.named = append(s.mu.named, ns.Name)
+		s.mu.Unlock()
 	}
 	return ns, ""
 }

@@ -57,6 +57,9 @@ func (hs *holds) tend(ctx context.Context, view *meta.View, group *sync.WaitGrou
 		if sealing && waited > h.patience && !h.withdrawing.Swap(true) {
 			group.Go(func() { hs.withdraw(ctx, name, h) })
 		}
+		if ns != nil && ns.LastGrowth() != nil && ns.LastGrowth().Attempt == h.attempt {
+			hs.o.Front.Rounds(name).CutOffReads()
+		}
 		over := waited > h.patience+heldLongest || !sealing && hs.serves(view, name)
 		if over && !h.released.Swap(true) {
 			hs.o.Front.Holds().Release(name)

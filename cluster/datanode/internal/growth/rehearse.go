@@ -12,7 +12,11 @@ import (
 // rehearseWithin allows for a busy changefeed, which saves its progress only every few seconds.
 const rehearseWithin = 20 * time.Second
 
-// rehearse returns nil when the changefeeds have delivered what this node's leaders had at its start. No client waits.
+// roundsWithin is the share of a pause that the commands under way may take.
+const roundsWithin = time.Second
+
+// rehearse returns nil when the changefeeds have delivered what this node's leaders had at its start, and no
+// client's command is slow. No client waits.
 func rehearse(ctx context.Context, o *Options, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, rehearseWithin)
 	defer cancel()
@@ -23,15 +27,23 @@ func rehearse(ctx context.Context, o *Options, name string) error {
 		}
 	}
 	for h, last := range recent {
-		for ns := &h.Namespace.Meta; ; {
-			err := o.Feeds.Growth().KeepsUp(ns, o.Meta.View().Growing(ns), h.Partition(), last)
-			if err == nil {
-				break
-			}
-			if wait.For(ctx, 10*hurriedEvery) != nil {
-				return err
-			}
+		ns := &h.Namespace.Meta
+		if err := poll(ctx, func() error {
+			return o.Feeds.Growth().KeepsUp(ns, o.Meta.View().Growing(ns), h.Partition(), last)
+		}); err != nil {
+			return err
 		}
 	}
-	return nil
+	ctx, cancel = context.WithTimeout(ctx, roundsWithin)
+	defer cancel()
+	return poll(ctx, o.Front.Rounds(name).Rehearse())
+}
+
+// poll calls check until it returns nil or ctx ends, and returns its last result.
+func poll(ctx context.Context, check func() error) error {
+	for {
+		if err := check(); err == nil || wait.For(ctx, 10*hurriedEvery) != nil {
+			return err
+		}
+	}
 }

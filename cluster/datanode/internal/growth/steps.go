@@ -63,14 +63,12 @@ func (s *Service) await(ctx context.Context, name string, attempt uint64, done f
 var errNotHeld = errors.New("the node doesn't hold its clients for this attempt")
 
 func (s *Service) awaitQuiet(ctx context.Context, name string, attempt uint64) error {
+	cause := errNotHeld // it outlasts the hold, for the operator
 	return s.await(ctx, name, attempt, func() error {
-		switch {
-		case s.holds.of(name, attempt) == nil:
-			return errNotHeld
-		case !s.o.Front.Holds().Quiet(name):
-			return errors.New("a client's command takes too long: see SLOWLOG GET")
+		if s.holds.of(name, attempt) != nil {
+			cause = s.o.Front.Rounds(name).Quiet()
 		}
-		return nil
+		return cause
 	})
 }
 
