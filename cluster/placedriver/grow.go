@@ -7,6 +7,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/placement"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/placedriver/growth"
 )
 
@@ -34,6 +35,16 @@ func waitsForGrowth(s *survey, step *placement.Step) bool {
 	}
 	order := s.view.Growing(&s.view.Namespaces[step.Partition.Namespace].Namespace)
 	return order.Sealing || order.Partitions != 0 && step.Cause == placement.Balance
+}
+
+func waitingGrowths(g *growth.Grower, v *meta.View) (all []health.WaitingGrowth) {
+	for name, ns := range v.Namespaces {
+		if s := g.Status(&ns.Namespace); s != nil && len(s.Obstacles) > 0 {
+			first := s.Obstacles[0]
+			all = append(all, health.WaitingGrowth{Namespace: name, Reason: first.Reason, Remedy: first.Remedy})
+		}
+	}
+	return all
 }
 
 // growNamespace answers POST /cluster/namespace/grow?namespace=NS&partitions=N, with the flags of growth.Order.

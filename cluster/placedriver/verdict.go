@@ -89,6 +89,7 @@ func (d *Driver) judge(s *situation, etcdAway string) *verdict {
 	v.membership(c)
 	if l := d.leading.Load(); l != nil {
 		c.Flaws = append(c.Flaws, l.stuckSteps(s.at)...)
+		c.Growths = waitingGrowths(l.grower, s.view)
 		v.heldUp, v.grower = l.heldUp(s.at), l.grower
 		if deaf := l.deaf.Load(); deaf != nil {
 			c.Deaf = *deaf

@@ -149,6 +149,15 @@ groups:
           summary: "A step of partition {{ $labels.partition }} stands still"
           action: "placedriver ctl steps list shows what it waits for. The driver gives it up after 10 minutes; placedriver ctl steps cancel does so at once."
 
+      - alert: ZanKVGrowthWaits
+        expr: max by (partition) (zankv_health_finding{code="growth-waits"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The growth of namespace {{ $labels.partition }} has waited for 10 minutes"
+          action: "placedriver ctl health names the cause. The copies take disk space until the growth ends; placedriver ctl namespace grow NAME --abort deletes them."
+
       - alert: ZanKVMovesSuspended
         expr: max by (code) (zankv_health_finding{code="moves-suspended"}) > 0
         for: 1h

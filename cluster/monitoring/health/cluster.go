@@ -13,6 +13,7 @@ const (
 	UnderReplicated Code = "under-replicated"
 	Misplaced       Code = "misplaced"
 	StepStuck       Code = "step-stuck"
+	GrowthWaits     Code = "growth-waits"
 	MovesSuspended  Code = "moves-suspended"
 	NoDriver        Code = "no-driver"
 )
@@ -26,6 +27,7 @@ type Cluster struct {
 	// Answers are those of the live nodes.
 	Answers []Answer
 	Flaws   []Flaw
+	Growths []WaitingGrowth
 	// Suspended says why no replica is repaired or balanced, or is empty. Upgrading is one reason.
 	Suspended string
 	Upgrading bool
@@ -51,6 +53,9 @@ type Flaw struct {
 	Recoverable bool
 }
 
+// WaitingGrowth is the first obstacle of a namespace that is ordered to grow.
+type WaitingGrowth struct{ Namespace, Reason, Remedy string }
+
 // JudgeCluster returns a driver's own findings. They have no patience, because scripts rely on a
 // healthy verdict to mean that each partition has its leader. See Report.Lasting.
 func (w *Watch) JudgeCluster(c *Cluster) *Report {
@@ -58,6 +63,10 @@ func (w *Watch) JudgeCluster(c *Cluster) *Report {
 	var found []Finding
 	for _, f := range c.Flaws {
 		found = append(found, f.finding())
+	}
+	for _, g := range c.Growths {
+		found = append(found, Finding{Code: GrowthWaits, Severity: Warning, Partition: g.Namespace,
+			Reason: "the growth of namespace " + g.Namespace + " waits: " + g.Reason, Action: g.Remedy})
 	}
 	if c.Leaderless {
 		found = append(found, Finding{Code: NoDriver, Severity: Warning, Fails: len(found) > 0,

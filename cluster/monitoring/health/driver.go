@@ -102,11 +102,11 @@ func (r *Report) Lasting(before time.Time) []Finding {
 
 // Brief returns the report without the findings that every driver has itself. So a finding doesn't
 // return to the driver that told it, and a driver doesn't read fifty times which partitions have no
-// node. Only the elected driver knows that a step is stuck.
+// node. Only the elected driver knows that a step is stuck, or that a growth waits.
 func (r *Report) Brief() *Report {
 	brief := *r
 	brief.Findings = slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool {
-		return f.Told && f.Code != StepStuck || f.Code == NoReplica || f.Code == NodeDown
+		return f.Told && f.Code != StepStuck && f.Code != GrowthWaits || f.Code == NoReplica || f.Code == NodeDown
 	})
 	brief.finish()
 	return &brief

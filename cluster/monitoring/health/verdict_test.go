@@ -58,6 +58,7 @@ func TestJudgeCluster(t *testing.T) {
 		{flaw(StepStuck, true), "step-stuck w default-0", "cancel default-0", false},
 		{Cluster{Suspended: "r", Upgrading: true}, "moves-suspended w", "upgrade done", false},
 		{Cluster{Suspended: "r"}, "moves-suspended w", "node stable", false},
+		{Cluster{Growths: []WaitingGrowth{{"default", "r", "resume it"}}}, "growth-waits w default", "resume it", true},
 		{Cluster{Leaderless: true}, "no-driver w", "reach etcd", true},
 		{Cluster{Deaf: map[uint64]error{2: errors.New("403")}}, "no-driver w 2", "allow", true},
 		{Cluster{EtcdAway: "refused"}, "etcd-away w", "start etcd", false},

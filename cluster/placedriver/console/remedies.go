@@ -70,7 +70,7 @@ var remedies = map[health.Code]remedy{
 	"no-leader": listNodes, "no-quorum": listNodes, "no-replica": listNodes, "lost-history": listNodes,
 	"stale-metadata": listNodes, "not-checked": listNodes, "clocks-differ": listNodes,
 	"under-replicated": listSteps, "misplaced": listSteps, "step-stuck": listSteps,
-	"poor-spread": showHealth, "moves-suspended": showHealth, "commit-stuck": showHealth,
+	"poor-spread": showHealth, "moves-suspended": showHealth, "commit-stuck": showHealth, "growth-waits": showHealth,
 	"starting": nodeLog, "replica-missing": nodeLog, "rebuild-stuck": nodeLog, "health-unreachable": nodeLog,
 	"apply-stuck": nodeLog, "engine-error": nodeLog, "client-memory": nodeLog,
 	"stalled": diskLoad, "write-stopped": diskLoad, "disk-slow": diskLoad, "replica-behind": diskLoad,

@@ -33,11 +33,14 @@ type attempt struct {
 
 func (a *attempt) name() string { return a.family[0].Name }
 
+// rehearse returns nil if the attempt can succeed. No client waits for it.
+func (a *attempt) rehearse(ctx context.Context) error {
+	_, err := step[struct{}](ctx, a, nodeapi.GrowthFlush, flushWithin)
+	return err
+}
+
 // run returns nil if the namespace has grown. Otherwise the partitions serve again.
 func (a *attempt) run(ctx context.Context) error {
-	if _, err := step[struct{}](ctx, a, nodeapi.GrowthFlush, flushWithin); err != nil {
-		return err
-	}
 	// A store that was restored from a backup has an older number, so the clock gives the next one.
 	before := a.order
 	a.order.Attempt, a.order.Sealing = max(before.Attempt+1, uint64(time.Now().UnixMilli())), true

@@ -165,7 +165,7 @@ func (g *Grower) follow(ctx context.Context, name string) {
 			return
 		}
 		if order := v.Namespaces[name].Growing; c == nil || c.began != order.Began {
-			c = &course{g: g, name: name, began: order.Began}
+			c = &course{g: g, name: name, began: order.Began, attempts: attemptPauses, rehearsals: rehearsalPauses}
 		}
 		c.advance(ctx, v)
 		_ = wait.For(ctx, lookEvery) // the loop looks at ctx
@@ -190,8 +190,11 @@ func (g *Grower) show(name string, s *Status) {
 	g.running[name] = s
 }
 
-// attemptPauses are the pauses after attempts that have failed. Each attempt makes clients wait.
-var attemptPauses = wait.Backoff{First: 5 * time.Second, Longest: 5 * time.Minute}
+// The pauses after attempts and after rehearsals that have failed. Only an attempt makes clients wait.
+var (
+	attemptPauses   = wait.Backoff{First: 15 * time.Second, Longest: 30 * time.Minute}
+	rehearsalPauses = wait.Backoff{First: time.Second, Longest: 30 * time.Second}
+)
 
 // course is what the driver remembers of one order.
 type course struct {
@@ -199,11 +202,11 @@ type course struct {
 	name  string
 	began int64
 	// The remaining time comes from the progress since an earlier look.
-	since     time.Time
-	progress  float64
-	failures  int
-	failure   error
-	notBefore time.Time
+	since                time.Time
+	progress             float64
+	attempts, rehearsals wait.Backoff
+	failure              error
+	notBefore            time.Time
 }
 
 // advance looks at the copies, and makes an attempt if it can succeed.
@@ -219,14 +222,20 @@ func (c *course) advance(ctx context.Context, v *meta.View) {
 		return
 	}
 	log := c.g.o.Logger.With("namespace", c.name, "from", r.From, "to", r.To)
-	if c.failure = (&attempt{g: c.g, view: v, family: v.Family(c.name), order: order}).run(ctx); c.failure != nil {
-		c.notBefore = time.Now().Add(attemptPauses.Pause(c.failures))
-		c.failures++
-		log.Warn("an attempt to grow a namespace has failed, and will be repeated", "err", c.failure)
+	a := &attempt{g: c.g, view: v, family: v.Family(c.name), order: order}
+	if err := a.rehearse(ctx); err != nil {
+		c.failure = fmt.Errorf("the check before the pause has failed: %w", err)
+		c.notBefore = time.Now().Add(c.rehearsals.Next())
+		return
+	}
+	if err := a.run(ctx); err != nil {
+		c.failure = fmt.Errorf("the last attempt to change over has failed: %w", err)
+		c.notBefore = time.Now().Add(c.attempts.Next())
+		log.Warn("an attempt to grow a namespace has failed, and will be repeated", "err", err)
 		return
 	}
 	log.Info("a namespace has grown")
-	c.notBefore = time.Now().Add(attemptPauses.First) // the view may still show the order
+	c.failure, c.notBefore = nil, time.Now().Add(attemptPauses.First) // the view may still show the order
 	c.g.o.Grown()
 }
 
@@ -243,7 +252,7 @@ func (c *course) status(order meta.Growing, r *Report) *Status {
 	}
 	if c.failure != nil {
 		s.Obstacles = append(s.Obstacles, nodeapi.Obstacle{
-			Reason: "the last attempt to change over has failed: " + c.failure.Error(),
+			Reason: c.failure.Error(),
 			Remedy: "it is repeated from " + c.notBefore.UTC().Format(time.RFC3339) + " on; --abort ends the growth",
 		})
 	}
