@@ -177,6 +177,7 @@ func TestGrowthSurvivesADeathAtEachStep(t *testing.T) {
 					awaitGrown(c, 2)
 					w.Progress()
 					w.Check()
+					checkChanges(c, w)
 					c.Green()
 				})
 			})
@@ -303,5 +304,23 @@ func TestGrowthNamesObstacles(t *testing.T) {
 			c.T.Error("a second abort succeeds")
 		}
 		n.Must("SET", "a", "3")
+	})
+}
+
+// The slots of the two keys share one of three partitions and one of six, but not one of twelve.
+func TestGrowthNamesCommandsThatItBreaks(t *testing.T) {
+	t.Parallel()
+	Run(t, Options{Nodes: 1, Partitions: 3}, func(c *Cluster) {
+		c.Nodes[0].Must("RPOPLPUSH", "mail", "mail:working")
+		c.Nodes[0].Must("MGET", "a", "b") // spans partitions already
+		for partitions, want := range map[int]string{6: "[]", 12: "[rpoplpush]"} {
+			var r growth.Report
+			c.Await("the dry run", func() error {
+				return c.Driver.Call(http.MethodPost, growPath(partitions)+"&dry_run=true", &r)
+			})
+			if fmt.Sprint(r.Spanning) != want {
+				c.T.Errorf("to %d: got %v, want %s", partitions, r.Spanning, want)
+			}
+		}
 	})
 }

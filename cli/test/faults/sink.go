@@ -2,10 +2,13 @@ package faults
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
@@ -19,6 +22,9 @@ const sinkScheme = "memory"
 // Sinks are the sinks of all changefeeds. Like webhooks they can't tell where they are, so a changefeed depends
 // on its checkpoints in etcd. An event that leaves a gap fails the test.
 type Sinks struct {
+	// Slow makes each event take a second. RefuseSnapshots makes each snapshot fail at its beginning.
+	Slow, RefuseSnapshots atomic.Bool
+
 	c  *Cluster
 	mu struct {
 		sync.Mutex
@@ -122,7 +128,10 @@ type sinkWriter struct {
 
 func (w *sinkWriter) Resume() changefeed.Resume { return changefeed.Resume{Expired: true} }
 
-func (w *sinkWriter) Event(_ context.Context, st *event.Stamp, ev *event.Event, _ event.Names) error {
+func (w *sinkWriter) Event(ctx context.Context, st *event.Stamp, ev *event.Event, _ event.Names) error {
+	if w.Slow.Load() && wait.For(ctx, time.Second) != nil {
+		return ctx.Err()
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.process.killed.Load() {
@@ -156,6 +165,9 @@ func (w *sinkWriter) Heartbeat(_ context.Context, p event.Position, last *event.
 }
 
 func (w *sinkWriter) BeginSnapshot(_ context.Context, base *changefeed.Base) error {
+	if w.RefuseSnapshots.Load() {
+		return errors.New("the sink refuses snapshots")
+	}
 	w.base = *base
 	return nil
 }
