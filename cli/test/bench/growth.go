@@ -22,7 +22,7 @@ import (
 const growthName = "growth"
 
 // growthSection lets a namespace of one partition grow to two. Valkey moves the same half of the keys to a second primary.
-func growthSection(o *Options) Section {
+func growthSection(o *Options, far *farLine) Section {
 	s := Section{
 		Name: growthName, About: "1 partition grows to 2 on 3 nodes while 8 clients write, with a tenth and ten times --keys",
 		Systems: []System{growing{o}},
@@ -41,6 +41,13 @@ func growthSection(o *Options) Section {
 	s.Rows = append(s.Rows, Row{
 		What: "large: writes/s meanwhile / before", Of: "growth.large.during", Over: "growth.large.before", AtLeast: 0.7,
 	})
+	if processes.CheckLine() == nil {
+		s.Systems = append(s.Systems, far)
+		s.Measurements = append(s.Measurements, far.measurement("growth.far", valueSizes[0], longLine, growUnderLink))
+		s.Rows = append(s.Rows, Row{
+			What: "one node, a link of 100 ms: longest pause of a client, s", Of: "growth.far.pause.s", AtMost: 2,
+		})
+	}
 	return s
 }
 
@@ -96,13 +103,16 @@ func (g growing) measure(ctx context.Context, name string, keys int) (Samples, e
 	if err := errors.Join(fillPort(ctx, port, keys), settle(ctx, node)); err != nil {
 		return nil, err
 	}
-	before, err := writeDuring(ctx, c, func() error { return wait.For(ctx, 5*g.o.Each) })
+	connect := func(number int) *redis.Client {
+		return redis.NewClient(&redis.Options{Addr: c.Nodes[number%len(c.Nodes)].Bound(localNamespace), MaxRetries: -1})
+	}
+	before, err := writeDuring(ctx, connect, func() error { return wait.For(ctx, 5*g.o.Each) })
 	if err != nil {
 		return nil, err
 	}
 	var during written
 	memory, err := node.MemoryDuring(func() (err error) {
-		during, err = writeDuring(ctx, c, func() error {
+		during, err = writeDuring(ctx, connect, func() error {
 			_, err := processes.Output(ctx, c.Driver, "ctl", "namespace", "grow", localNamespace, "--partitions", "2",
 				"--driver", c.Drivers[0].Address)
 			return err
@@ -124,15 +134,15 @@ type written struct {
 
 func (w written) rate() float64 { return float64(w.writes) / w.seconds }
 
-// writeDuring has clients write through all nodes until do returns. No write may fail.
-func writeDuring(ctx context.Context, c *processes.Cluster, do func() error) (w written, err error) {
+// writeDuring has clients write until do returns. No write may fail.
+func writeDuring(ctx context.Context, connect func(int) *redis.Client, do func() error) (w written, err error) {
 	writing, stop := context.WithCancel(ctx)
 	var mu sync.Mutex
 	var clients errgroup.Group
 	began := time.Now()
 	for number := range moveWriters {
 		clients.Go(func() error {
-			client := redis.NewClient(&redis.Options{Addr: c.Nodes[number%len(c.Nodes)].Bound(localNamespace), MaxRetries: -1})
+			client := connect(number)
 			defer func() { _ = client.Close() }()
 			for i := 0; writing.Err() == nil; i++ {
 				sent := time.Now()

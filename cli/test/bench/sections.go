@@ -113,7 +113,7 @@ func allSections(o *Options) []Section {
 		agingSection(o, redis, one),
 		expirySection(o),
 		moveSection(o),
-		growthSection(o),
+		growthSection(o, far),
 		optimizeSection(o),
 		retentionSection(o),
 		scrubSection(o),
