@@ -26,8 +26,12 @@ func (a *attempt) saveInSnapshot() error {
 	if w.spec.Records != changefeed.States {
 		return nil
 	}
+	after := a.at.After
+	if a.grown { // the sink reaches the growth's position only with this snapshot, and may never get a later one
+		after.Index--
+	}
 	w.mu.Lock()
-	w.mu.progress.InSnapshot, w.mu.snapshotAfter = true, new(a.at.After)
+	w.mu.progress.InSnapshot, w.mu.snapshotAfter = true, &after
 	w.mu.Unlock()
 	w.wake()
 	return w.awaitSaved(a.read, func(p *changefeed.Progress) bool { return p.InSnapshot })
