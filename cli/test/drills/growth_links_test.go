@@ -126,12 +126,21 @@ func (d *drill) growWithoutCreate() {
 	producer := d.syncers[d.primary.ID][0]
 	producer.end()
 	limited := d.spawn(producer.line + "?create=false --redefine")
+	for range 3 { // the first answers may be those of the former producer
+		if d.primary.Obstacles(d.T, 2) == "[]" {
+			d.Fatal("there is no obstacle")
+		}
+	}
 	d.primary.AllowFullSync = true
 	d.awaitObstacle(d.primary, "can't add partitions to topic")
 	limited.end()
 	d.spawn(producer.line + " --redefine")
 	d.primary.AllowFullSync = false
-	d.primary.Grow(d.T, 2*d.primary.Partitions)
+	d.run("zankv-cdc changefeed create -c idle --records state --heartbeat 0 --nodes " + d.primary.GRPC +
+		" --sink-uri " + d.kafka.uri(d.primary.ID) + "-idle")
+	for range 2 { // in between, that changefeed gets nothing but its snapshots
+		d.primary.Grow(d.T, 2*d.primary.Partitions)
+	}
 	d.work(40)
 	d.verify()
 	noFullSync()

@@ -1,10 +1,15 @@
 package feeds
 
 import (
+	"context"
 	"fmt"
+	"slices"
+	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 )
@@ -30,6 +35,20 @@ func (g Growth) drains(ns *meta.Namespace, order meta.Growing) (all []draining) 
 		}
 	}
 	return all
+}
+
+// startWithin is how long a changefeed takes to save its first progress after a restart.
+const startWithin = 3 * time.Second
+
+// AwaitReady gives the changefeeds of some namespaces a moment, so that one which has just restarted isn't an obstacle.
+func (g Growth) AwaitReady(ctx context.Context, family []*replicas.Namespace) {
+	ctx, cancel := context.WithTimeout(ctx, startWithin)
+	defer cancel()
+	unready := func(d draining) bool { reason, _ := d.unready(); return reason != "" && !d.Spec.Paused }
+	for _, ns := range family {
+		for slices.ContainsFunc(g.drains(&ns.Meta, meta.Growing{}), unready) && wait.For(ctx, startWithin/30) == nil {
+		}
+	}
 }
 
 // Drained returns an error unless the sinks of all changefeeds have a partition's last event.
@@ -77,10 +96,10 @@ func (d draining) unready() (reason, remedy string) {
 	}
 	for n := range d.partitions {
 		p, begun := d.Progress[n]
-		switch _, owned := d.Owners[n]; {
+		switch owner, owned := d.Owners[n]; {
 		case !owned && d.Spec.Runner == changefeed.RunBySyncer:
 			return "no syncer runs it", "start its syncer"
-		case !begun || !owned || p.State != changefeed.Normal || p.InSnapshot || p.Forced:
+		case !begun || !owned || p.Epoch != owner.Epoch || p.State != changefeed.Normal || p.InSnapshot || p.Forced:
 			return "it has trouble, or is still starting", command("query")
 		case p.Figures.LagEntries > 0 && p.Figures.LagSeconds > mostLag+p.LingerSeconds:
 			return "it is more than a second behind", "wait until it has caught up: " + command("query")

@@ -27,12 +27,16 @@ func (s *Service) describe(w http.ResponseWriter, r *http.Request) {
 		nodeapi.Refuse(w, http.StatusBadRequest, errors.New("want a namespace that the node serves, and its new partitions"))
 		return
 	}
+	check := r.FormValue("check") == "true"
+	if check {
+		s.o.Feeds.Growth().AwaitReady(r.Context(), family)
+	}
 	g := nodeapi.Growth{Copies: []nodeapi.Copy{}, Room: s.o.Space.Room() + s.o.Space.Reclaimable()}
 	for _, h := range s.o.held(name) {
 		s.describeReplica(&g, h, uint32(partitions))
 	}
 	for _, ns := range family {
-		s.o.Feeds.Growth().Describe(r.Context(), &g, &ns.Meta, uint32(partitions), r.FormValue("check") == "true")
+		s.o.Feeds.Growth().Describe(r.Context(), &g, &ns.Meta, uint32(partitions), check)
 	}
 	s.spanning.describe(&g, family, uint32(partitions))
 	nodeapi.Reply(w, g)
