@@ -7,6 +7,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/partition/primacy"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -33,15 +34,17 @@ func (g Growth) Obstacle() error { return g.r.read(sealObstacle) }
 func sealObstacle(s *store.Store) error {
 	order, orderErr := s.OrderMark()
 	imported, importErr := s.ImportMark()
+	row, rowErr := s.SwitchRecord()
+	record, recordErr := primacy.DecodeRecord(row)
 	syncing := false
-	err := errors.Join(orderErr, importErr, s.Senders(func(_ store.SenderID, at store.Sender) bool {
+	err := errors.Join(orderErr, importErr, rowErr, recordErr, s.Senders(func(_ store.SenderID, at store.Sender) bool {
 		syncing = at.Sync != nil
 		return !syncing
 	}))
 	switch {
 	case err != nil:
 		return err
-	case order.Leaving:
+	case order.Leaving, record.Switch != nil && record.Switch.Grant != nil: // a grant names the ends of these logs
 		return ErrSwitching
 	case imported.Active():
 		return ErrImporting
