@@ -66,6 +66,8 @@ type Evidence struct {
 	ClosedAt uint64 `json:"closed_at,omitempty"`
 	// Covered says that the checkpoints of all partitions have reached the grant's ends. Accept needs that.
 	Covered bool `json:"covered,omitempty"`
+	// Grown says that the grant names a history which a growth has replaced, so the data is still there.
+	Grown bool `json:"grown,omitempty"`
 }
 
 // Cause says how a caller can go on after a Refusal.

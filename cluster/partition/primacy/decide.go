@@ -221,7 +221,7 @@ func (d *decision) accept(found Evidence) error {
 	switch {
 	case g == nil || g.To.Cluster != self:
 		return refuse("the call has no grant for %s", self)
-	case g.History != d.Holder.History:
+	case g.History != d.Holder.History && !found.Grown:
 		return refuse("%s was rebuilt after %s handed over to it", self, g.Ends.Cluster)
 	case d.State == Leaving:
 		return errLeaving(d.Switch.To.Cluster)

@@ -16,6 +16,8 @@ type Side struct {
 	Record
 	// Partitions begin with partition 0 of the namespace. There are none if the cluster didn't answer.
 	Partitions []Part `json:"partitions"`
+	// Former are the histories that partition 0 had before its growths.
+	Former []event.History `json:"former_histories,omitempty"`
 }
 
 // Part is one partition of a Side.
@@ -90,8 +92,11 @@ func (s *Side) After(c *Call, found Evidence) (Record, error) {
 	return d.Record, err
 }
 
+// GrownSince reports whether the namespace has grown since a grant was made for it. g may be nil.
+func (s *Side) GrownSince(g *Grant) bool { return g != nil && slices.Contains(s.Former, g.History) }
+
 // Check returns the Refusal that the cluster would give a call, without the checks that need Evidence.
 func (s *Side) Check(c *Call) error {
-	_, err := s.After(c, Evidence{Ends: new(Ends), ClosedAt: s.Ordered, Covered: true})
+	_, err := s.After(c, Evidence{Ends: new(Ends), ClosedAt: s.Ordered, Covered: true, Grown: s.GrownSince(c.Grant)})
 	return err
 }

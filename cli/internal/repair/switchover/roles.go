@@ -206,6 +206,9 @@ func (r *roles) await(ctx context.Context, names []string) (lag primacy.Lag, err
 		if a.Refusal != nil {
 			return lag, failure.New(failure.Refused, "", "namespace %s: %w", name, a.Refusal)
 		}
+		if a.Error != "" {
+			return lag, failure.New(failure.Unavailable, "", "namespace %s in %s: %s", name, r.link.To.ID, a.Error)
+		}
 		r.b[name] = &a.Side
 		lag.Add(a.Lag)
 	}

@@ -175,7 +175,7 @@ func (f *family) call(ctx context.Context, c *primacy.Call) (result nodeapi.Swit
 		found.Ends, found.ClosedAt = result.Ends(), result.Ordered
 	case primacy.Accept:
 		result.Side, result.Lag = f.await(ctx, &c.Grant.Ends)
-		found.Covered = result.Lag.Covered()
+		found.Covered, found.Grown = result.Lag.Covered(), result.GrownSince(c.Grant)
 	}
 	a := f.askEach(ctx, f.ids[:1], f.within, always(request{Request: primacy.Request{Call: c, Evidence: found}}))[0]
 	switch {
@@ -233,6 +233,13 @@ func (f *family) side(all []answer) primacy.Side {
 	s := primacy.Side{Cluster: f.cluster, Hash: f.cut.Hash, Recorded: f.records(f.name), Record: first.Record}
 	if first.Error == "" && !first.Records {
 		s.Recorded, s.Record = false, first.Unrecorded()
+	}
+	if ns := f.meta.View().Namespaces[f.name]; ns != nil {
+		for _, g := range ns.Growths {
+			if len(g.Ends) > 0 {
+				s.Former = append(s.Former, g.Ends[0].History)
+			}
+		}
 	}
 	for _, a := range all {
 		since, _ := event.ParsePosition(cmp.Or(a.Position, "0-0")) // a leader has written it
