@@ -132,3 +132,7 @@ func (n *Snapshot) AbsentKeys(id SenderID, most int) (keys []AbsentKey, err erro
 	}
 	return keys, nil
 }
+
+// FormerHistory stands for the history of a sender's parent whose last changes may be missing. No log has it, so the
+// new partition needs a full sync, and a late request of the parent is refused.
+const FormerHistory event.History = 1

@@ -28,14 +28,10 @@ func (d *Descent) continues(parent *knownSender) bool {
 		at.Reached.Compare(store.MutationPosition{Position: end.Last, Done: store.AllDone}) >= 0
 }
 
-// formerHistory stands for the history of a sender's parent whose last changes may be missing. No log has it, so the
-// new partition needs a full sync, and a late request of the parent is refused.
-const formerHistory event.History = 1
-
 // inherits reports whether a history is that of a child of the sender's former partition, and so lacks none of its
 // writes. A child has its parent's time of birth. A partition that was rebuilt with more partitions is younger.
 func (l Life) inherits(at *store.Sender) bool {
-	return at.History == formerHistory && l.follows(at) && l.Born <= cmp.Or(at.Gap.Before, at.Time)
+	return at.History == store.FormerHistory && l.follows(at) && l.Born <= cmp.Or(at.Gap.Before, at.Time)
 }
 
 // senderOfKey returns the sender of a relayed change's origin, or nil. Around a growth of that cluster, the relay may
@@ -85,7 +81,7 @@ func (r *Receiver) replaceSenders(b *Batch, former []*knownSender, cut store.Par
 	replaced := map[store.SenderID]bool{}
 	for _, parent := range former {
 		id, at := parent.id, parent.at
-		at.Partitions, at.History, at.Sync, at.Regions = cut.Partitions, formerHistory, nil, nil
+		at.Partitions, at.History, at.Sync, at.Regions = cut.Partitions, store.FormerHistory, nil, nil
 		for id.Partition = range parent.at.Partitioning().Sharing(parent.id.Partition, cut).All() {
 			if replaced[id] = r.shares(id, &at); replaced[id] {
 				if d.continues(parent) {

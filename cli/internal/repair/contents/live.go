@@ -20,6 +20,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/client/problem"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -44,6 +45,7 @@ type Live struct {
 	Namespace string
 	cluster   string
 	cut       store.Partitioning
+	growths   []*replaypb.Growth
 	read      atomic.Int64
 }
 
@@ -56,7 +58,8 @@ func Open(ctx context.Context, peer *client.Cluster, namespace string) (*Live, e
 	if len(top.Partitions) == 0 {
 		return nil, failure.New(failure.NotFound, "", "namespace %s of cluster %s has no partition", namespace, top.Cluster)
 	}
-	return &Live{Peer: peer, Namespace: namespace, cluster: top.Cluster, cut: store.Partitioning{Hash: top.Hash, Partitions: uint32(len(top.Partitions))}}, nil
+	cut := store.Partitioning{Hash: top.Hash, Partitions: uint32(len(top.Partitions))}
+	return &Live{Peer: peer, Namespace: namespace, cluster: top.Cluster, cut: cut, growths: top.Growths}, nil
 }
 
 // Name implements Side.
@@ -67,6 +70,9 @@ func (l *Live) Cluster() string { return l.cluster }
 
 // Partitions implements Side.
 func (l *Live) Partitions() int { return int(l.cut.Partitions) }
+
+// Cut returns how the namespace is divided into partitions.
+func (l *Live) Cut() store.Partitioning { return l.cut }
 
 // Read returns the size of all answers so far.
 func (l *Live) Read() int64 { return l.read.Load() }

@@ -10,10 +10,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cli/internal/failure"
 )
 
 // FirstAfterSwitch returns the time (ns) of the first event since the database was last opened or closed. That is
-// above all times if there is none, and 0 if it was never switched.
+// above all times if there is none, and 0 if it was never switched. It fails with failure.Compacted if the log
+// begins later.
 func (l *Live) FirstAfterSwitch(ctx context.Context) (int64, error) {
 	cut, err := l.switched(ctx)
 	if err != nil || len(cut) == 0 {
@@ -35,5 +37,8 @@ func (l *Live) FirstAfterSwitch(ctx context.Context) (int64, error) {
 		})
 	}
 	err = group.Wait()
+	if compacted(err) {
+		return 0, failure.New(failure.Compacted, "", "the last switch: %v", err)
+	}
 	return first, err
 }

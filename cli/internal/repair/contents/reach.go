@@ -2,7 +2,6 @@ package contents
 
 import (
 	"context"
-	"fmt"
 	"math"
 
 	"github.com/zankv/zankv/cdc/client/replaypb"
@@ -25,23 +24,30 @@ type Reach struct {
 	Places map[Stream]Place
 	// Replicates reports whether all partitions keep tombstones for other clusters.
 	Replicates bool
-	cut        store.Partitioning
-	cuts       map[string]store.Partitioning
-	forgotten  []int64            // by partition
-	origins    map[string][]int64 // by cluster and partition; see addOrigins
-	skipped    []client.Skipped
+	// Outgrown says that changes from before a source's growth may be missing. Only Lineage.Reach sets it.
+	Outgrown bool
+	cut      store.Partitioning
+	// cuts are by cluster and partition, because each partition hears of a cluster's growth by itself.
+	cuts      map[string][]store.Partitioning
+	forgotten []int64            // by partition
+	origins   map[string][]int64 // by cluster and partition; see addOrigins
+	skipped   []client.Skipped
 }
 
 // Reach returns how far the cluster has the changes of others.
 func (l *Live) Reach(ctx context.Context) (*Reach, error) {
-	places, err := l.Peer.Places(ctx, l.Namespace)
+	places, err := l.places(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if len(places) != l.Partitions() {
-		return nil, fmt.Errorf("namespace %s of cluster %s was recreated meanwhile", l.Namespace, l.cluster)
+	return newReach(l.cut, places), nil
+}
+
+func newReach(cut store.Partitioning, places []*replaypb.PlacesResponse) *Reach {
+	r := &Reach{
+		Times: map[Stream]int64{}, Places: map[Stream]Place{}, Replicates: true,
+		cut: cut, cuts: map[string][]store.Partitioning{},
 	}
-	r := &Reach{Times: map[Stream]int64{}, Places: map[Stream]Place{}, Replicates: true, cut: l.cut, cuts: map[string]store.Partitioning{}}
 	for number, place := range places {
 		r.Replicates = r.Replicates && place.Replicates
 		forgotten := place.Watermark
@@ -54,23 +60,26 @@ func (l *Live) Reach(ctx context.Context) (*Reach, error) {
 		}
 	}
 	r.addOrigins(places)
-	return r, nil
+	return r
 }
 
 func (r *Reach) add(number uint32, s *replaypb.SenderPlace) {
 	from := s.GetSender()
-	r.cuts[from.GetCluster()] = store.Partitioning{Hash: from.GetHash(), Partitions: from.GetPartitions()}
+	if r.cuts[from.GetCluster()] == nil {
+		r.cuts[from.GetCluster()] = make([]store.Partitioning, r.cut.Partitions)
+	}
+	r.cuts[from.GetCluster()][number] = cutOf(from)
 	time := s.GetTime()
 	if s.GetBase() != nil {
 		time = 0 // a full sync is under way
 	}
 	stream := Stream{from.GetCluster(), from.GetPartition(), number}
 	r.Times[stream] = time
-	reached := s.GetReached()
-	r.Places[stream] = Place{
-		Position: event.Position{Term: reached.GetPosition().GetTerm(), Index: reached.GetPosition().GetIndex()},
-		Done:     reached.GetDone(), History: event.History(from.GetHistory()),
-	}
+	r.Places[stream] = placeOf(s)
+}
+
+func placeOf(s *replaypb.SenderPlace) Place {
+	return Place{positionOf(s.Reached.GetPosition()), s.Reached.GetDone(), event.History(s.Sender.GetHistory())}
 }
 
 // Place is how far the changes of a stream have come: all before Position, and the first Done
@@ -90,7 +99,10 @@ func (p *Place) Has(position event.Position, seq uint32) bool {
 // Of returns the stream in which another cluster's changes of a key come. It returns false if none
 // come from that cluster.
 func (r *Reach) Of(key []byte, cluster string) (Stream, bool) {
-	cut := r.cuts[cluster]
+	if !r.Knows(cluster) {
+		return Stream{}, false
+	}
+	cut := r.cuts[cluster][r.cut.PartitionOf(key)]
 	if cut.Partitions == 0 {
 		return Stream{}, false
 	}
@@ -103,11 +115,12 @@ func (r *Reach) Of(key []byte, cluster string) (Stream, bool) {
 func (r *Reach) Forgotten(key []byte) int64 { return r.forgotten[r.cut.PartitionOf(key)] }
 
 // Knows reports whether changes of a cluster ever came.
-func (r *Reach) Knows(cluster string) bool { return r.cuts[cluster].Partitions > 0 }
+func (r *Reach) Knows(cluster string) bool { return r.cuts[cluster] != nil }
 
-// Way returns how far the changes have come that partition from of a cluster makes to a key.
-func (r *Reach) Way(cluster string, from uint32, key []byte) (*Place, bool) {
-	place, ok := r.Places[Stream{cluster, from, r.cut.PartitionOf(key)}]
+// Way returns how far a cluster's changes of a key have come.
+func (r *Reach) Way(cluster string, key []byte) (*Place, bool) {
+	stream, ok := r.Of(key, cluster)
+	place := r.Places[stream]
 	return &place, ok
 }
 

@@ -115,9 +115,10 @@ func (l *Live) before(ctx context.Context, cut map[uint32]Place) (start Start, e
 	return start, err
 }
 
+// compacted reports whether no log has a position any more. A growth drops the logs of the former partitions.
 func compacted(err error) bool {
 	problem, ok := errors.AsType[*feed.Error](err)
-	return ok && problem.Kind == feed.Compacted
+	return ok && (problem.Kind == feed.Compacted || problem.Grown != 0)
 }
 
 // around returns the times of the last event up to a position, and of the first event from there on.
@@ -132,7 +133,7 @@ func (l *Live) around(ctx context.Context, number uint32, p Place) (last, next i
 	case stamp.Position == p.Position:
 		return next, next, nil
 	}
-	if stamp.Prev.IsZero() {
+	if stamp.Prev.IsZero() || stamp.Prev == positionOf(l.lastGrowth().GetStart()) {
 		return 0, next, nil
 	}
 	last, _, err = l.eventAt(ctx, number, feed.At(stamp.Prev))

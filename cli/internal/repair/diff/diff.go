@@ -147,6 +147,9 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 		if next, err = r.window(ctx); err != nil {
 			return nil, err
 		}
+		if err := r.ways.samePartitions(ctx); err != nil {
+			return nil, err
+		}
 		if o.Through != nil {
 			if err := o.Through(to); err != nil {
 				return nil, err

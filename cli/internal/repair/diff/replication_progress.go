@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 )
 
@@ -62,6 +64,17 @@ func (w *ways) look(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// samePartitions returns an error if a cluster has grown, so that a comparison may have left keys out.
+func (w *ways) samePartitions(ctx context.Context) error {
+	var group errgroup.Group
+	for _, l := range w.live {
+		if l != nil {
+			group.Go(func() error { return l.SamePartitions(ctx) })
+		}
+	}
+	return group.Wait()
 }
 
 // arrived reports whether a write of a key had reached both sides when look was called last. stuck

@@ -8,10 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/zankv/zankv/cdc/client/replaypb"
-	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/links"
 	"github.com/zankv/zankv/cli/internal/repair/loss"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -97,12 +96,19 @@ func (in *inspection) findThirds(ctx context.Context) error {
 // ownLog asks if B's checkpoints are of a log that A has lost. Its link can't deliver the rest of that log, so a
 // third cluster may have the only copy.
 func (in *inspection) ownLog(ctx context.Context, name string) error {
-	sources, err := in.a.Places(ctx, name)
+	source, err := contents.Open(ctx, in.a.Cluster, name)
+	if err != nil {
+		return err
+	}
+	sources, err := in.a.PlacesOf(ctx, name, source.Partitions())
 	if err != nil {
 		return err
 	}
 	targets, err := in.b.Places(ctx, name)
-	if err != nil || !rebuilt(sources, targets, in.a.ID) {
+	if err != nil || !source.Lineage(sources...).Has(targets, contents.Lost) {
+		return err
+	}
+	if err := source.SamePartitions(ctx); err != nil {
 		return err
 	}
 	for _, id := range slices.Sorted(maps.Keys(in.thirds)) {
@@ -116,20 +122,6 @@ func (in *inspection) ownLog(ctx context.Context, name string) error {
 	return ask("--rebuilt", fmt.Sprintf("if you have an export of the old %s, send it first with zankv-repair loss "+
 		"--file FILE --survivor %s --replay. Then add --rebuilt: a full sync fills %[1]s", in.a.ID, in.b),
 		"%s was rebuilt: the writes to namespace %s that it never sent are gone with its old log", in.a.ID, name)
-}
-
-// rebuilt reports whether a target has a checkpoint of another history than a source's present one.
-func rebuilt(sources, targets []*replaypb.PlacesResponse, source string) bool {
-	for _, p := range targets {
-		for _, s := range p.Senders {
-			from := s.GetSender()
-			if from.GetCluster() == source && (int(from.GetPartitions()) != len(sources) ||
-				event.History(from.GetHistory()).Differs(event.History(sources[from.GetPartition()].GetHistory()))) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // notAhead asks if a third cluster has writes of A that B lacks, and that no later write covers.

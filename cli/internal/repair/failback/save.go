@@ -15,7 +15,6 @@ import (
 	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cdc/client/replaypb"
-	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -203,13 +202,10 @@ func (s *saving) export(ctx context.Context, name string, last int64) error {
 			_ = os.Remove(file) // Export names a file that is in its way
 		}
 		_, err = loss.Export(ctx, s.a.Cluster, name, path, func(from *contents.Live) ([]tail.Partition, error) {
-			all, err := loss.Missing(ctx, from, s.b.Cluster)
-			for i := range all {
-				if slices.Contains(s.partial, from.Namespace) { // the rest of its log is better than nothing
-					all[i].From = feed.Earliest()
-				}
+			if slices.Contains(s.partial, from.Namespace) { // the rest of its log is better than nothing
+				return loss.Retained(from), nil
 			}
-			return all, err
+			return loss.Missing(ctx, from, s.b.Cluster)
 		})
 		if err != nil {
 			_ = durable.Remove(path) // the next run would take it for whole
@@ -250,8 +246,12 @@ func (s *saving) delivered(ctx context.Context, d *database, since int64) error 
 		if stream.Cluster != s.a.ID || at < since {
 			continue
 		}
-		text := fmt.Sprintf("a link from %s has run in %s since the failover. Unless an earlier failback started it, "+
-			"the writes that it delivered were neither saved nor checked", s.a.ID, d.Name)
+		ran := "has run"
+		if at < s.opened[d.Home] { // since may be a minute early
+			ran = "may have run"
+		}
+		text := fmt.Sprintf("a link from %s %s in %s since the failover. Unless an earlier failback started it, "+
+			"the writes that it delivered were neither saved nor checked", s.a.ID, ran, d.Name)
 		if overwritten > 0 {
 			text += fmt.Sprintf(". They overwrote %s of %s: zankv-repair conflicts list "+
 				"--nodes %s --namespace %s --since %s",

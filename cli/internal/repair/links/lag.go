@@ -10,6 +10,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cluster/partition/primacy"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -48,26 +49,46 @@ func (l Link) Lag(ctx context.Context, namespace string) (Lag, error) {
 
 // Goal has the last events of From's partitions of one database, at some moment.
 type Goal struct {
-	namespace string
-	sources   []*replaypb.PlacesResponse
-	cut       store.Partitioning
+	source *contents.Live
+	places []*replaypb.PlacesResponse
 }
 
 // Goal returns the present one.
 func (l Link) Goal(ctx context.Context, namespace string) (*Goal, error) {
-	sources, cut, err := PlacesAndCut(ctx, l.From.Cluster, namespace)
+	source, err := contents.Open(ctx, l.From.Cluster, namespace)
 	if err != nil {
 		return nil, err
 	}
-	return &Goal{namespace, sources, cut}, nil
+	places, err := l.From.PlacesOf(ctx, namespace, source.Partitions())
+	return &Goal{source, places}, err
 }
 
-// LagBehind is Lag for a goal that may be older. So it reaches 0 while clients write.
+// LagBehind is Lag for a goal that may be older. So it reaches 0 while clients write. If From has grown since,
+// it replaces the goal by the present one.
 func (l Link) LagBehind(ctx context.Context, goal *Goal) (Lag, error) {
-	namespace, sources, from := goal.namespace, goal.sources, goal.cut
+	lag, err := l.lagBehind(ctx, goal)
+	if err == nil || failure.Of(err).Code != failure.Refused || goal.source.SamePartitions(ctx) == nil {
+		return lag, err
+	}
+	present, err := l.Goal(ctx, goal.source.Namespace)
+	if err != nil {
+		return Lag{}, err
+	}
+	*goal = *present
+	return l.lagBehind(ctx, goal)
+}
+
+func (l Link) lagBehind(ctx context.Context, goal *Goal) (Lag, error) {
+	namespace, sources, from := goal.source.Namespace, goal.places, goal.source.Cut()
 	places, to, err := PlacesAndCut(ctx, l.To.Cluster, namespace)
 	if err != nil {
 		return Lag{}, err
+	}
+	lineage := goal.source.Lineage(sources...)
+	if lineage.Inherit(places, to); lineage.Has(places, contents.Outgrown) {
+		return Lag{}, failure.New(failure.Refused, "check that the link runs, and wait: it brings them, if necessary "+
+			"by a full sync: zankv-cdc changefeed query --nodes "+l.From.String(),
+			"%s of %s has grown before %s had all its changes", namespace, l.From.ID, l.To.ID)
 	}
 	all := Lag{Time: math.MaxInt64}
 	for n, source := range sources {
@@ -77,7 +98,7 @@ func (l Link) LagBehind(ctx context.Context, goal *Goal) (Lag, error) {
 			if err := l.usable(s, namespace, n, target); err != nil {
 				return Lag{}, err
 			}
-			if there := event.History(s.Sender.GetHistory()); there.Differs(event.History(source.GetHistory())) {
+			if lineage.Of(s) == contents.Lost {
 				return Lag{}, failure.New(failure.Refused, "check that a syncer runs, and wait for its full sync: "+
 					"zankv-cdc changefeed query --nodes "+l.From.String(),
 					"%s was rebuilt: partition %s-%d of %s holds changes of %s-%d from the lost log",

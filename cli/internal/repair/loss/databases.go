@@ -100,12 +100,16 @@ func openDatabase(ctx context.Context, of clusterclient.Database, from Source, s
 	return &Database{Database: of, From: from, peer: survivor, survivor: live}, nil
 }
 
-// reachOf returns how far a database has the changes of others. One that doesn't exist has none.
-func reachOf(ctx context.Context, survivor *contents.Live) (*contents.Reach, error) {
-	if survivor == nil {
+// reach returns how far the survivor has the changes of others. A database that doesn't exist has none.
+func (d *Database) reach(ctx context.Context) (*contents.Reach, error) {
+	running, runs := d.From.(Running)
+	switch {
+	case d.survivor == nil:
 		return &contents.Reach{}, nil
+	case !runs || !running.Grown():
+		return d.survivor.Reach(ctx)
 	}
-	return survivor.Reach(ctx)
+	return running.Lineage().Reach(ctx, d.survivor)
 }
 
 // create creates the database in the survivor if it lacks it.

@@ -17,7 +17,7 @@
 //
 //  1. Each write that clients made in the lost cluster and that is missing is reported once. So is
 //     each missing write that it has from a cluster whose changes the survivor takes.
-//  2. A log that lacks a missing write is an error.
+//  2. A log that lacks a missing write is an error. A growth drops the logs of the former partitions.
 //
 // Memory is bounded by a batch of writes.
 package loss
@@ -25,6 +25,7 @@ package loss
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -69,7 +70,7 @@ type Source interface {
 // Find calls found with each write that is missing in the survivor. Its argument is valid during the
 // call.
 func (d *Database) Find(ctx context.Context, found func(*Write) error) error {
-	reach, err := reachOf(ctx, d.survivor)
+	reach, err := d.reach(ctx)
 	if err != nil {
 		return err
 	}
@@ -86,7 +87,7 @@ func (d *Database) Find(ctx context.Context, found func(*Write) error) error {
 	for {
 		line, err := nextLine(lines)
 		if errors.Is(err, io.EOF) && len(line) == 0 {
-			return f.flush(ctx)
+			return cmp.Or(f.flush(ctx), d.outgrown(reach))
 		}
 		if err != nil && !errors.Is(err, io.EOF) {
 			return err
@@ -165,6 +166,9 @@ func (f *finder) add(line []byte) error {
 
 // begin checks that the log of a partition begins before what is missing.
 func (f *finder) begin(l *event.Line) error {
+	if f.reach.Outgrown { // Find reports that, after the writes since the growth
+		return nil
+	}
 	number := l.Stamp.Partition
 	if l.Kind == event.LineSnapshotBegin { // it stands in for all earlier events
 		f.begun[number] = l.Stamp.Position
@@ -200,15 +204,16 @@ func (f *finder) missing(l *event.Line, v contents.Version) (bool, error) {
 	if !f.reach.Knows(f.cluster) {
 		return true, f.reachesPlace(l.Stamp.Partition)
 	}
-	s, ok := f.reach.Way(f.cluster, l.Stamp.Partition, l.Mutation.Key)
+	s, ok := f.reach.Way(f.cluster, l.Mutation.Key)
 	if l.Mutation.Op == event.OpRange {
 		s, ok = f.reach.Least(f.cluster, l.Stamp.Partition)
 	}
-	if !ok {
+	if !ok || f.reach.Outgrown && s.History.Differs(l.Stamp.History) {
 		return true, nil
 	}
 	if s.History.Differs(l.Stamp.History) {
-		return false, failure.New(failure.Mismatch, "compare the contents with diff instead", "%s was rebuilt since: its log has history %s, and %s knows %s",
+		return false, failure.New(failure.Mismatch, "compare the contents with diff instead",
+			"%s has grown or was rebuilt since: its log has history %s, and %s knows %s",
 			f.cluster, l.Stamp.History, f.survivor.Cluster(), s.History)
 	}
 	return !s.Has(l.Stamp.Position, l.Seq), nil

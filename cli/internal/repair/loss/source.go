@@ -2,6 +2,7 @@ package loss
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -59,7 +60,7 @@ func (r Running) retainsEvents(ctx context.Context) error {
 // have come in part. Skipped changes of a third cluster may be anywhere before it.
 func behind(survivor *contents.Reach, cluster string, number uint32) feed.From {
 	place, ok := survivor.Least(cluster, number)
-	if !ok || place.Position.IsZero() || len(survivor.Skipped(cluster)) > 0 {
+	if !ok || place.Position.IsZero() || survivor.Outgrown || len(survivor.Skipped(cluster)) > 0 {
 		return feed.Earliest()
 	}
 	return feed.At(place.Position).Of(place.History)
@@ -77,6 +78,9 @@ func (r Running) lines(ctx context.Context, from []tail.Partition) (io.ReadClose
 		if err == nil {
 			err = ctx.Err() // a tail that was interrupted isn't whole
 		}
+		if err == nil {
+			err = r.SamePartitions(ctx)
+		}
 		in.CloseWithError(err) // io.EOF for nil
 	}()
 	return &pipe{out, cancel}, nil
@@ -93,7 +97,8 @@ func (p *pipe) Close() error {
 	return p.PipeReader.Close()
 }
 
-// Missing returns the places from which the survivor lacks the log of a cluster.
+// Missing returns the places from which the survivor lacks the log of a cluster. An export says nothing of a
+// growth, so Missing gives the survivor its checkpoints for the new partitions.
 func Missing(ctx context.Context, from *contents.Live, survivor *client.Cluster) ([]tail.Partition, error) {
 	top, err := from.Peer.Topology(ctx, "")
 	if err != nil {
@@ -103,7 +108,15 @@ func Missing(ctx context.Context, from *contents.Live, survivor *client.Cluster)
 	if err != nil {
 		return nil, err
 	}
-	reach, err := reachOf(ctx, d.survivor)
+	if from.Grown() && d.survivor != nil {
+		if err := from.Lineage().Introduce(ctx, d.survivor); err != nil {
+			return nil, err
+		}
+	}
+	reach, err := d.reach(ctx)
+	if err == nil {
+		err = d.outgrown(reach)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -112,4 +125,26 @@ func Missing(ctx context.Context, from *contents.Live, survivor *client.Cluster)
 		all = append(all, tail.Partition{Number: number, From: behind(reach, from.Cluster(), number)})
 	}
 	return all, nil
+}
+
+// Retained returns the places at which the logs of a cluster begin.
+func Retained(from *contents.Live) (all []tail.Partition) {
+	for number := range uint32(from.Partitions()) {
+		all = append(all, tail.Partition{Number: number, From: feed.Earliest()})
+	}
+	return all
+}
+
+// outgrown returns an error if the survivor may lack writes whose log a growth has dropped.
+func (d *Database) outgrown(survivor *contents.Reach) error {
+	from, runs := d.From.(Running)
+	if !runs || !survivor.Outgrown {
+		return nil
+	}
+	since := instant(survivor.Until([]string{from.Cluster()}))
+	advice := fmt.Sprintf("%s still has the data, and its link delivers it. This lists the keys: "+
+		"zankv-repair diff --a %s --b %s --namespace %s --since %s", from.Cluster(), from.Peer, d.peer, d.Home, since)
+	return failure.New(failure.Compacted, advice,
+		"%s has grown before %s had all its changes, so no log lists the writes between %s and the growth",
+		from.Cluster(), d.survivor.Cluster(), since)
 }
