@@ -101,17 +101,19 @@ type Own struct {
 // add adds a namespace, whose partition hash in To is hash. It returns the time up to which To has
 // everything from From.
 func (report *Report) add(namespace, hash string, places []*replaypb.PlacesResponse) (least int64) {
-	have, partitions := map[uint32]*checkpointRange{}, 0
+	have, lacking := map[uint32]*checkpointRange{}, false
+	cut := store.Partitioning{Hash: hash, Partitions: uint32(len(places))}
 	for n, p := range places {
 		report.Own = append(report.Own, Own{namespace, uint32(n), links.Position(p.LastEvent).String(),
 			links.Position(p.Applied).String()})
+		// Each partition hears of a growth of From by itself, and so has its own number of senders.
+		senders, wanted := uint32(0), uint32(1)
 		for _, s := range p.Senders {
 			if s.Sender.GetCluster() != report.From || s.Sender.GetNamespace() != namespace {
 				continue
 			}
 			from := store.Partitioning{Hash: s.Sender.GetHash(), Partitions: s.Sender.GetPartitions()}
-			if !from.Shares(s.Sender.GetPartition(), store.Partitioning{Hash: hash, Partitions: uint32(len(places))},
-				uint32(n)) {
+			if !from.Shares(s.Sender.GetPartition(), cut, uint32(n)) {
 				continue // the partitions share no keys
 			}
 			h := have[s.Sender.GetPartition()]
@@ -120,11 +122,12 @@ func (report *Report) add(namespace, hash string, places []*replaypb.PlacesRespo
 				have[s.Sender.GetPartition()] = h
 			}
 			report.Incomplete = report.Incomplete || s.Base != nil
-			partitions = int(from.Partitions)
+			senders, wanted = senders+1, cut.Sharing(uint32(n), from).Count
 			h.add(uint32(n), s)
 		}
+		lacking = lacking || senders < wanted
 	}
-	report.Incomplete = report.Incomplete || len(have) < partitions
+	report.Incomplete = report.Incomplete || lacking && len(have) > 0
 	least = math.MaxInt64
 	for _, number := range slices.Sorted(maps.Keys(have)) {
 		h := have[number]

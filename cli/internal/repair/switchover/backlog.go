@@ -135,7 +135,7 @@ func (b *backlog) drain(ctx context.Context, t *report.Topic) error {
 			"credentials for Kafka, give them with --kafka URI; --force opens "+to+" anyway",
 			"changes may wait in Kafka: %s", t.Unread))
 	}
-	before, moved := map[string]string{}, time.Now()
+	before, moved := checkpoints{}, time.Now()
 	for told := false; ; told = true {
 		if err := t.Compare(ctx, b.link); err != nil || len(t.Unapplied) == 0 {
 			return err

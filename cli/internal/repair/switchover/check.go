@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/links"
@@ -43,13 +44,20 @@ func (r *run) healthy(ctx context.Context, c *client.Cluster, namespace string) 
 			headless = append(headless, fmt.Sprintf("%s-%d", namespace, p.Number))
 		}
 	}
-	if len(headless) > 0 {
+	if len(headless) > 0 && !justGrown(top) {
 		return failure.New(failure.Refused, "check that a majority of each one's nodes runs, and run it again",
 			"cluster %s: partitions without a leader: %s", top.Cluster, strings.Join(headless, ", "))
 	}
 	// Call each leader, because a leader in the topology may be gone.
 	_, err = c.Places(ctx, namespace)
 	return err
+}
+
+// justGrown reports whether the partitions are so new that they may be electing their first leaders.
+func justGrown(top *replaypb.TopologyResponse) bool {
+	return slices.ContainsFunc(top.Growths, func(g *replaypb.Growth) bool {
+		return time.Since(time.Unix(0, g.Time)) < clockMost
+	})
 }
 
 // preflight checks whether a planned switch can begin. Clients can write meanwhile.

@@ -42,10 +42,8 @@ func (b *backlog) checkSilent(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for at, place := range after {
-		if before[at] != place {
-			return b.refuseUnlessForced(b.stillSends(at+" moved", d))
-		}
+	if at, moved := after.movedSince(before); moved {
+		return b.refuseUnlessForced(b.stillSends(at.String()+" moved", d))
 	}
 	return nil
 }
@@ -57,10 +55,42 @@ func (b *backlog) stillSends(sign string, within time.Duration) *failure.Failure
 		"%s still sends: %s within %s", from, sign, within)
 }
 
+// checkpoint names a sign of life of From. partitions is To's count, or 0 if the sign belongs to no partition.
+type checkpoint struct {
+	what                  string
+	partition, partitions int
+}
+
+func (c checkpoint) String() string {
+	if c.partitions == 0 {
+		return c.what
+	}
+	return fmt.Sprintf("%s-%d", c.what, c.partition)
+}
+
+// checkpoints has their values.
+type checkpoints map[checkpoint]string
+
+// movedSince returns a checkpoint that has moved. If To has grown, its new partitions have copies of the former
+// ones' checkpoints, and only another value counts.
+func (c checkpoints) movedSince(before checkpoints) (checkpoint, bool) {
+	counts := map[[2]string]int{}
+	for at, value := range before {
+		counts[[2]string{at.what, value}] = at.partitions
+	}
+	for at, value := range c {
+		count, known := counts[[2]string{at.what, value}]
+		if inherited := known && count < at.partitions; before[at] != value && !inherited {
+			return at, true
+		}
+	}
+	return checkpoint{}, false
+}
+
 // checkpoints returns To's checkpoints for From's partitions, and the latest time (ns) among them.
 // With direct, it leaves out those that a topic explains.
-func (b *backlog) checkpoints(ctx context.Context, direct bool) (all map[string]string, last int64, err error) {
-	all = map[string]string{}
+func (b *backlog) checkpoints(ctx context.Context, direct bool) (all checkpoints, last int64, err error) {
+	all = checkpoints{}
 	for _, ns := range b.journal.Namespaces {
 		places, err := b.To.Places(ctx, ns)
 		if err != nil {
@@ -68,7 +98,7 @@ func (b *backlog) checkpoints(ctx context.Context, direct bool) (all map[string]
 		}
 		if o := links.RelayedFrom(places, b.link.From.ID); o != nil {
 			last = max(last, o.Time)
-			all["the time of its relayed changes in "+ns] = fmt.Sprint(o.Time)
+			all[checkpoint{what: "the time of its relayed changes in " + ns}] = fmt.Sprint(o.Time)
 		}
 		for n, p := range places {
 			for _, s := range p.Senders {
@@ -76,8 +106,8 @@ func (b *backlog) checkpoints(ctx context.Context, direct bool) (all map[string]
 					continue
 				}
 				if s.Sender.GetCluster() == b.link.From.ID && s.Sender.GetNamespace() == ns {
-					at := fmt.Sprintf("the position of %s/%s-%d in %s-%d",
-						b.link.From.ID, ns, s.Sender.GetPartition(), ns, n)
+					what := fmt.Sprintf("the position of %s/%s-%d in %[2]s", b.link.From.ID, ns, s.Sender.Partition)
+					at := checkpoint{what, n, len(places)}
 					last = max(last, s.Time)
 					all[at] = fmt.Sprint(links.Position(s.Reached.GetPosition()), s.Reached.GetDone(), s.Time,
 						links.Position(s.Base), s.Through)
