@@ -21,6 +21,8 @@ type cluster struct {
 	clients []*redis.Client // by database; nil while it is down
 	// backedUp says that today's last backup is of this cluster.
 	backedUp bool
+	// overrode says that it has grown with --allow-full-sync, and its links may not have caught up since.
+	overrode bool
 }
 
 func (c *cluster) String() string { return c.ID }

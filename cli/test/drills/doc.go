@@ -5,7 +5,8 @@
 // real broker. The commands come from deployments/manual/recovery.md and from what the tools print.
 //
 // A seed draws its clusters: one node or three, a third cluster, and up to 600 ms for a round trip between them.
-// Either may double its partitions. A primary stops, freezes, is cut off, or loses its quorum. A switchover or failover is killed at any call, and a
+// Any may double its partitions at any step, also during a switch, and with links that lag or are stopped.
+// A primary stops, freezes, is cut off, or loses its quorum. A switchover or failover is killed at any call, and a
 // switchover also loses its network, or meets that of a second operator. Each operator has their own state files.
 // Half of the seeds go back by failback, in place of the single steps. The application writes meanwhile, and the
 // operators answer its questions either way. When a run is killed, the other operator goes on.
@@ -26,6 +27,8 @@
 //  8. Whatever disturbs a switch, one command from status leaves one primary, and status names it.
 //  9. With Sentinel peers, an old primary that reaches the new one takes no write when it starts, thaws or regains
 //     its quorum. While one stays open, status fails.
+//  10. After a failover, the new primary has exactly the writes that were sent. A growth succeeds or names its
+//     obstacle. It causes no full sync unless the operator allows one, and no tool takes it for a rebuilding.
 //
 //zankv:test system norace
 package drills

@@ -37,6 +37,7 @@ type drill struct {
 	databases        int
 	syncers          map[string][]*process // by their source
 	kafka            *bridge               // nil for direct links
+	growths          growths
 	hasBackup        bool
 	failbacks        int // so far; each has its own directories
 

@@ -45,9 +45,12 @@ type failback struct {
 // The application keeps writing only some of its keys, so that the others stay as the failure has left them.
 func (d *drill) failBack(with answers) (asked []string) {
 	d.failbacks++
+	if d.fullSyncIsDue() {
+		with.diverged = d.primary.ID
+	}
 	f := &failback{
 		handover: d.newHandover(d.command("zankv-repair failback")), answers: with,
-		ledger: d.openLedger(!with.forgotten), given: map[string]string{},
+		ledger: d.openLedger(!with.forgotten && !d.lossIsOutgrown()), given: map[string]string{},
 	}
 	hot := append(slices.DeleteFunc(d.names(), func(name) bool { return !d.oneIn(3) }), d.counter())
 	f.deposed, f.request = true, func(c *cluster) bool { return f.ledger.write(c, pick(d, hot...)) }
@@ -71,6 +74,7 @@ func (d *drill) failBack(with answers) (asked []string) {
 func (f *failback) persevere() {
 	by, other := f.ada, f.bob
 	for calls, ended := f.stride, 0; ; calls += f.stride {
+		f.mayGrowUnforced(f.clusters()...)
 		r := f.launch(by, f.line(), f.drawKill(calls))
 		last := f.follow(r)
 		switch {

@@ -24,8 +24,15 @@ func (d *drill) failOver() {
 // fallBehind gives the primary writes that it doesn't send.
 func (d *drill) fallBehind() {
 	d.catchUp()
+	if d.growthIsDue() && !d.mesh { // a growth leaves nothing to catch up with
+		if d.work(10); !d.tryGrow(d.primary, false) {
+			d.catchUp()
+		}
+	}
 	d.stopSending()
+	d.mayGrow(d.clusters()...)
 	d.work(40)
+	d.mayGrow(d.clusters()...)
 }
 
 // stopSending ends the primary's syncers. The others must have all its writes.
@@ -47,12 +54,19 @@ func (d *drill) promote() {
 	if d.mesh {
 		line += " --from " + d.standby.ID
 	}
+	grown := func() bool { return false }
+	if d.growthIsDue() {
+		grown = d.growSoon(d.primary, 21*time.Second)
+	}
 	if d.manualOnly {
 		d.run(line)
 	} else {
 		d.promoteAtRandom(line)
 	}
+	grown()
+	d.must(d.differences(d.primary))
 	d.work(24)
+	d.mayGrow(d.primary)
 }
 
 // promoteAtRandom may kill the first run of failover, and may follow its report from then on.
@@ -86,8 +100,12 @@ func (d *drill) closeByHand() {
 	}
 }
 
-// listLoss checks that loss names each key with unsent writes, and saves them. It returns the file.
+// listLoss checks that loss names each key with unsent writes, and saves them. It returns the file, or ""
+// if a growth has dropped their log.
 func (d *drill) listLoss() string {
+	if d.lossIsOutgrown() {
+		return ""
+	}
 	said := d.run(d.command("loss --nodes"), 1).String()
 	for n := range d.unsent {
 		if !strings.Contains(said, " "+n.key+" ") {
@@ -140,6 +158,9 @@ func onlyLists(said string, n name, op string) bool {
 // reunite links the old primary again, and settles the keys that both clusters have changed.
 func (d *drill) reunite(choose func()) {
 	d.linkAll()
+	if d.mayGrow(d.clusters()...); d.fullSyncIsDue() {
+		d.doubtShared()
+	}
 	if d.report != nil {
 		for _, command := range d.report.commands {
 			if strings.Contains(command, "changefeed resume") {
@@ -253,6 +274,7 @@ func (d *drill) rebuild(partitions int, fromBackup bool) {
 	} else if d.kafka != nil {
 		d.kafka.deleteLogs(d.standby.ID, d.databases)
 	}
+	d.growths.rebuilt = true
 	d.unsent, d.standby = nil, d.build(d.standby.ID, partitions)
 	d.reconnect() // with Sentinel peers it closes itself, and then refuses a restore
 	if fromBackup {

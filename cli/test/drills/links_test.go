@@ -116,6 +116,9 @@ func (d *drill) catchUp() {
 		}
 		return nil
 	})
+	for _, c := range d.clusters() {
+		c.overrode = c.overrode && d.syncers[c.ID] == nil
+	}
 }
 
 // unconfirmedSkips returns an error while a cluster doesn't know that it has the rows which a relay got by a full sync

@@ -77,6 +77,7 @@ func drawSetup(seed uint64, broker func() string) setup {
 }
 
 func (d *drill) atRandom() {
+	d.growths.oneIn = pick(d, 4, 8, 16)
 	if d.oneIn(2) {
 		d.link(d.standby)
 	}
@@ -99,6 +100,7 @@ func (d *drill) atRandom() {
 		}
 	}
 	d.verifyTidy()
+	d.verifyGrowths()
 }
 
 // proceedAtRandom runs a procedure that begins with healthy clusters.
@@ -106,8 +108,10 @@ func (d *drill) proceedAtRandom() {
 	if d.mesh && d.oneIn(2) {
 		d.standby, d.third, d.report = d.third, d.standby, nil
 	}
-	if d.oneIn(4) {
-		d.grow(pick(d, d.primary, d.standby))
+	if d.oneIn(6) {
+		d.growWithoutFullSync(pick(d, d.clusters()...))
+	} else if d.growthIsDue() {
+		d.growWhileLagging()
 	}
 	switch d.rng.IntN(12) {
 	case 0:
@@ -124,12 +128,13 @@ func (d *drill) proceedAtRandom() {
 		d.dieInSwitch(d.drawTrap(kill, switchPosts))
 	default:
 		d.switchWith(pick(d, (*handover).undisturbed, (*handover).fromStandby, (*handover).killed, (*handover).killed,
-			(*handover).raced, (*handover).overtaken))
+			(*handover).raced, (*handover).overtaken, (*handover).duringGrowth))
 	}
 }
 
 // recoverAtRandom takes one of the ways on from a failover.
 func (d *drill) recoverAtRandom() {
+	d.mayGrow(d.clusters()...)
 	switch d.rng.IntN(9) {
 	case 0:
 		pick(d, d.backUp, d.undoMistake)()
@@ -151,7 +156,9 @@ func (d *drill) recoverAtRandom() {
 		d.forget()
 		d.comeBack()
 		if d.failback { // lists that only the primary has changed may diverge too, so the runbook takes its side
-			d.failBack(answers{forgotten: true, diverged: d.primary.ID, stays: d.oneIn(2), kills: 2})
+			d.failBack(answers{
+				forgotten: true, contested: d.standby.ID, diverged: d.primary.ID, stays: d.oneIn(2), kills: 2,
+			})
 			return
 		}
 		d.doubtShared()
@@ -164,11 +171,12 @@ func (d *drill) recoverAtRandom() {
 
 // rejoinAtRandom goes on with an old primary that is back.
 func (d *drill) rejoinAtRandom() {
+	d.mayGrow(d.clusters()...)
 	if d.failback {
 		d.failBack(d.drawAnswers())
 		return
 	}
-	if d.listLoss(); d.oneIn(2) {
+	if d.listLoss() != "" && d.oneIn(2) {
 		d.replay(d.command("loss --nodes") + " --replay")
 	}
 	d.reunite(pick(d, d.chooseByPlan, d.chooseByConflicts))
@@ -179,7 +187,10 @@ func (d *drill) salvage() {
 	d.comeBack()
 	d.run(d.command("close"))
 	file := d.listLoss()
-	d.stop(d.standby)
+	if d.stop(d.standby); file == "" {
+		return
+	}
+	d.mayGrow(d.primary)
 	d.replay(strings.Replace(d.command("--replay"), "unsent.jsonl", file, 1))
 }
 

@@ -66,7 +66,7 @@ func (d *drill) undoMistake() {
 
 // grow doubles a cluster's partitions.
 func (d *drill) grow(c *cluster) {
-	if c.Partitions >= 4 || d.kafka != nil && c.Partitions > 1 {
+	if c.Partitions >= mostPartitions {
 		return
 	}
 	d.tell("%s grows to %d partitions", c, 2*c.Partitions)

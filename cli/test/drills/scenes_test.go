@@ -58,6 +58,7 @@ func (h *handover) interrupt(by *operator, line string, trap *trap, codes ...int
 	r := h.launch(by, line, trap)
 	h.conclude(r, codes...)
 	h.serveFor(pick(h.drill, time.Second, time.Second, 4*time.Second))
+	h.mayGrowUnforced(h.clusters()...)
 	return r.dead()
 }
 

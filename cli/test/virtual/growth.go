@@ -12,6 +12,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/nodeapi"
@@ -62,22 +63,43 @@ func (c *Cluster) DryRun(t *testing.T, partitions int) *growth.Report {
 // Grow multiplies the partitions of Namespace.
 func (c *Cluster) Grow(t *testing.T, partitions int) {
 	t.Helper()
+	if obstacles, err := c.TryGrow(t.Context(), partitions, testkit.Patience); err != nil || len(obstacles) > 0 {
+		t.Fatalf("the growth of %s: %v, %+v", c.ID, err, obstacles)
+	}
+	c.Partitions = partitions
+}
+
+// TryGrow is Grow for an operator who gives up after a while. It returns the obstacles, or none after a growth.
+// Any goroutine may call it, and the caller updates Partitions.
+func (c *Cluster) TryGrow(ctx context.Context, partitions int, patience time.Duration) ([]nodeapi.Obstacle, error) {
 	g, disconnect := c.grower()
 	defer disconnect()
 	var running sync.WaitGroup
 	defer running.Wait()
-	ctx, stop := context.WithCancel(t.Context())
+	ctx, stop := context.WithTimeout(ctx, patience+testkit.Patience)
 	defer stop()
 	running.Go(func() { g.Run(ctx) })
-	testkit.Await(t, "the growth", func() error {
-		r, err := g.Order(ctx, c.order(partitions))
-		if err == nil && r.From != partitions {
-			err = fmt.Errorf("%+v, %+v", r, g.Status(&c.store.View().Namespaces[Namespace].Namespace))
+	namespace := func() *meta.NamespaceView { return c.store.View().Namespaces[Namespace] }
+	var obstacles []nodeapi.Obstacle
+	for end := time.Now().Add(patience); len(namespace().Partitions) != partitions; {
+		pause := 50 * time.Millisecond
+		switch s, late := g.Status(&namespace().Namespace), time.Now().After(end); {
+		case s != nil && late && len(s.Obstacles) > 0 && g.Abort(ctx, Namespace) == nil:
+			return s.Obstacles, nil
+		case s == nil && late && len(obstacles) > 0:
+			return obstacles, nil
+		case s == nil:
+			r, err := g.Order(ctx, c.order(partitions))
+			if err != nil {
+				return nil, err
+			}
+			if obstacles = r.Obstacles; len(obstacles) > 0 {
+				pause = time.Second
+			}
 		}
-		return err
-	})
-	c.Partitions = partitions
-	waiting, cancel := context.WithTimeout(ctx, testkit.Patience)
-	defer cancel()
-	must(t, admin.WaitReady(waiting, c.store, Namespace))
+		if err := wait.For(ctx, pause); err != nil {
+			return nil, fmt.Errorf("the growth neither ends nor names an obstacle: %w", err)
+		}
+	}
+	return nil, admin.WaitReady(ctx, c.store, Namespace)
 }
