@@ -74,8 +74,17 @@ func (r *decider) replacedBy(v event.Version) bool {
 // may not have known them. The copy's own tombstone is the next step.
 func (r *decider) forgetKey() {
 	st := &r.st
-	r.emit(event.OpDel, st.Type, st.Floor).Tombstone = !st.Floor.IsZero() || !st.ExpiryVersion.IsZero()
+	hasRegisters := !st.Floor.IsZero() || !st.ExpiryVersion.IsZero()
+	r.emit(event.OpDel, st.Type, st.Floor).Tombstone = hasRegisters && !r.forgetsExpiry()
 	r.d.Again = r.m.Tombstone
+}
+
+// forgetsExpiry reports whether the relay has removed the same key with the same expiry, without a tombstone, and
+// the watermark has passed all its versions. A tombstone would keep only the expiry, until an hour after it.
+func (r *decider) forgetsExpiry() bool {
+	m, st := r.m, &r.st
+	return r.inStep && m.RemovesKey() && !m.Tombstone && st.ExpireAt != 0 && m.Before.ExpireAt == st.ExpireAt &&
+		max(st.Version.Time, st.Floor.Time, st.ExpiryVersion.Time) <= r.env.Watermark
 }
 
 // raisesFloor reports whether a copy has a write of the whole key that wasn't here. A string is its
@@ -233,7 +242,7 @@ func (r *decider) forgetElements() {
 	default:
 		out.Count = st.Count
 	}
-	out.Tombstone = out.Count == 0
+	out.Tombstone = out.Count == 0 && !r.forgetsExpiry()
 }
 
 // reverts reports whether a copy puts an earlier version in place of an element, as a full sync

@@ -222,3 +222,32 @@ func TestSnapshotBehindItsOwnCluster(t *testing.T) {
 		t.Errorf("got %s, want %s; records %v", w.content(), h.worlds[0].content(), w.logged)
 	}
 }
+
+// The writer has removed an expired key, so its full sync removes the relay's. A tombstone with the key's expiry would
+// outlive the watermark.
+func TestRelayedRemovalOfASettledKey(t *testing.T) {
+	written := event.Version{Time: 10, Cluster: 1}
+	for _, kind := range []event.Type{event.TypeString, event.TypeHash} {
+		for _, c := range []struct {
+			watermark, relaysExpiry int64
+			tombstone               bool
+		}{{10, 7, false}, {9, 7, true}, {10, 6, true}} {
+			st := Stored{Exists: true}
+			st.Meta = event.Meta{Type: kind, Version: written, ExpireAt: 7, ExpiryVersion: written}
+			m := event.Mutation{
+				Op: event.OpDel, Type: kind, Version: event.Version{Time: 20, Cluster: 1}, Prev: written,
+				Before:  event.Before{Exists: true, Type: kind, ExpireAt: c.relaysExpiry},
+				Command: TakeoverCommand, Origin: &event.Origin{Cluster: 1},
+			}
+			if kind == event.TypeHash {
+				st.Count, st.Elements = 1, []Element{{Sub: []byte("f"), Version: written, Exists: true}}
+				m.Op, m.Elements = event.OpHDel, []event.Element{{Sub: []byte("f"), Prev: written, Exists: true}}
+			}
+			var d Decision
+			Decide(&d, &Env{Self: 2, Watermark: c.watermark, Has: func(event.Version) bool { return true }}, &st, &m)
+			if len(d.Emit) != 1 || !d.Emit[0].RemovesKey() || d.Emit[0].Tombstone != c.tombstone {
+				t.Errorf("%s, %+v: got %+v", kind, c, d.Emit)
+			}
+		}
+	}
+}

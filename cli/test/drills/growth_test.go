@@ -1,6 +1,7 @@
 package drills
 
 import (
+	"regexp"
 	"testing"
 	"time"
 
@@ -70,5 +71,28 @@ func TestSourceGrowsBehindARelay(t *testing.T) {
 			}
 		}
 		d.verifyTidy()
+	})
+}
+
+// The primary has removed expired keys that both others still hold. The relay's full sync removes them first.
+func TestFullSyncBehindARelayLeavesNoTombstones(t *testing.T) {
+	play(t, 1, setup{mesh: true, partitions: [2]int{1, 1}}, func(d *drill) {
+		d.work(20)
+		d.catchUp()
+		d.do("set s0 v ex 50; hset h0 f v; expire h0 50")
+		pass(40 * time.Second)
+		d.syncers["dc-c"][1].end()
+		pass(110 * time.Second)
+		d.unlink(d.primary)
+		d.work(20)
+		d.mustGrow(d.primary, true)
+		d.unlink(d.third)
+		d.run("curl -X POST http://" + d.third.HTTP + "/syncer/forget/dc-a?namespace=default")
+		d.syncers["dc-a"] = []*process{d.spawnSyncer(d.primary, d.syncCommands(d.primary, d.standby)[0])}
+		pass(10 * time.Second)
+		err := d.deadRows(d.third, "default", 0)
+		if err != nil && regexp.MustCompile(`"[hs]0"`).MatchString(err.Error()) {
+			d.Fatal(err)
+		}
 	})
 }
