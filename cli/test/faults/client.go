@@ -146,9 +146,13 @@ func (c *Conn) read() (string, error) {
 // Key returns a key that ends with name and belongs to one of the first partitions, if the namespace hashes as Redis
 // Cluster does. Any goroutine may call it.
 func (c *Cluster) Key(partition int, name string) string {
+	return keyIn(partition, c.opts.Partitions, name)
+}
+
+func keyIn(partition, of int, name string) string {
 	for i := 0; ; i++ {
 		tag := strconv.Itoa(i)
-		if store.PartitionBySlot([]byte(tag), uint32(c.opts.Partitions)) == uint32(partition) {
+		if store.PartitionBySlot([]byte(tag), uint32(of)) == uint32(partition) {
 			return "{" + tag + "}" + name
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/store"
 )
 
 // stormCaughtUp reports whether a replica has all that its leader has committed, and may vote.
@@ -85,36 +86,48 @@ func (s *storm) damageStore(r *rand.Rand) string {
 	return fmt.Sprintf("kill %s, and garble the table file %q of %s", n, name, Partition(p))
 }
 
-// Each partition has a key with the value stormCanary. alter changes only that key: until the replicas
+// Each partition has keys with the value stormCanary. alter changes only those: until the replicas
 // are compared, nothing can keep the writer from reading an altered value.
 const stormCanary = "canary=good"
 
-func (s *storm) writeCanaries() {
-	for p := range s.opts.Partitions {
-		s.Leader(p).Must("SET", s.Key(p, "canary"), stormCanary)
+// stormCanaries returns those of one of so many partitions: a key for each partition that it may grow to.
+func stormCanaries(partition, of int) (keys []string) {
+	for p := range stormPartitions {
+		key := keyIn(p, stormPartitions, "canary")
+		if int(store.PartitionBySlot([]byte(key), uint32(of))) == partition {
+			keys = append(keys, key)
+		}
 	}
+	return keys
+}
+
+func (s *storm) writeCanaries(partition, of int) error {
+	for _, key := range stormCanaries(partition, of) {
+		if _, err := s.Leader(partition).Do("SET", key, stormCanary); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *storm) checkCanaries() {
-	for p := range s.opts.Partitions {
+	for _, key := range stormCanaries(0, 1) {
 		for _, n := range s.Nodes {
-			if got := n.Must("GET", s.Key(p, "canary")); got != stormCanary {
-				s.T.Errorf("%s reads the altered value %q in %s", n, got, Partition(p))
+			if got := n.Must("GET", key); got != stormCanary {
+				s.T.Errorf("%s reads the altered value %q of %s", n, got, key)
 			}
 		}
 	}
 }
 
 func (s *storm) alter(r *rand.Rand) string {
-	n, p := s.victim(r), r.IntN(s.opts.Partitions)
-	if s.growth.to != 0 { // the canaries are those of the first partitions
-		return ""
-	}
+	n, p := s.victim(r), r.IntN(s.partitions())
 	if !s.mayHarm(p) || !n.Running() || s.busy["disk of "+n.Name] || n.Alter(p, stormCanary, "canary=evil") != nil {
 		return ""
 	}
-	s.harmed = append(s.harmed, &stormHarm{partition: p, raftID: stormAnyReplica})
-	s.altered = append(s.altered, stormAlteration{n, n.ID(), p, len(s.Logs()), time.Now()})
+	s.harmed = append(s.harmed, &stormHarm{partition: s.growth.affected(p), raftID: stormAnyReplica})
+	s.altered = append(s.altered,
+		stormAlteration{n, n.ID(), s.growth.affected(p), len(s.Logs()), time.Now(), map[uint64]bool{}})
 	return fmt.Sprintf("alter a value of %s on %s", Partition(p), n)
 }
 
@@ -125,6 +138,7 @@ type stormAlteration struct {
 	partition int
 	logged    int // the length of the logs at that time
 	at        time.Time
+	forgiven  map[uint64]bool // by group, for stormAnyPartition
 }
 
 // copied reports whether the odd replica has sent a snapshot before it was rebuilt.
@@ -149,13 +163,24 @@ func (s *storm) undecided(partition int, group uint64) bool {
 func (s *storm) forgiveCopies() {
 	ns := s.Etcd.Store().View().Namespaces[Namespace]
 	s.altered = slices.DeleteFunc(s.altered, func(a stormAlteration) bool {
-		group := ns.GroupID(a.partition)
-		unseen := s.outage.After(a.at) && a.copied(s.Logs(), group)
-		if !unseen && !s.undecided(a.partition, group) {
-			return false
+		if a.partition != stormAnyPartition {
+			return s.forgiveCopy(ns, a)
 		}
-		s.note("write the key again that was altered and copied in " + Partition(a.partition).String())
-		_, err := s.Leader(a.partition).Do("SET", s.Key(a.partition, "canary"), stormCanary)
-		return err == nil
+		for a.partition = range ns.Partitions {
+			if group := ns.GroupID(a.partition); !a.forgiven[group] {
+				a.forgiven[group] = s.forgiveCopy(ns, a)
+			}
+		}
+		return false
 	})
+}
+
+func (s *storm) forgiveCopy(ns *meta.NamespaceView, a stormAlteration) bool {
+	group := ns.GroupID(a.partition)
+	unseen := s.outage.After(a.at) && a.copied(s.Logs(), group)
+	if !unseen && !s.undecided(a.partition, group) {
+		return false
+	}
+	s.note("write the key again that was altered and copied in " + Partition(a.partition).String())
+	return s.writeCanaries(a.partition, len(ns.Partitions)) == nil
 }

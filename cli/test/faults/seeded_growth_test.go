@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 )
@@ -15,7 +16,7 @@ const stormPartitions = 8
 // stormGrowth is the latest order to grow.
 type stormGrowth struct {
 	to int
-	// open says that it may still be carried out. Harm is counted by partition, so there is none meanwhile.
+	// open says that it may still be carried out, so a number may name a former partition or a new one.
 	open bool
 }
 
@@ -26,31 +27,43 @@ func (s *storm) partitions() int {
 	return cmp.Or(s.growth.to, s.opts.Partitions)
 }
 
-// grownOrNot reports whether the groups are those that the run knows.
-func (s *storm) grownOrNot(groups []Group) bool {
-	s.growth.open = s.growth.open && (len(groups) != s.growth.to || s.Settled() != nil)
-	return !s.growth.open && len(groups) == s.partitions()
-}
-
 // grow doubles the partitions, and lets another fault begin at about the moment of the change.
 func (s *storm) grow(r *rand.Rand) string {
 	s.mayHarm() // forgets what is over
 	to := 2 * s.partitions()
-	if to > stormPartitions || len(s.harmed) > 0 {
+	if to > stormPartitions {
 		return ""
 	}
 	if _, refused := s.Driver.Call(http.MethodPost, growPath(to), nil).(*Refusal); refused && !s.ordered() {
 		return fmt.Sprintf("grow to %d partitions (refused)", to)
 	}
 	s.growth = stormGrowth{to: to, open: true}
+	for _, h := range s.harmed {
+		h.partition = stormAnyPartition
+	}
+	for i := range s.altered {
+		s.altered[i].partition = stormAnyPartition
+	}
 	s.note(fmt.Sprintf("grow to %d partitions", to))
 	for deadline := time.Now().Add(2 * time.Second); time.Now().Before(deadline) && !order(s.Cluster).Sealing; {
 		s.pass(time.Millisecond)
 	}
 	s.pass(time.Duration(r.IntN(30)) * time.Millisecond)
-	return stormPick(r, []func(*rand.Rand) string{
+	faults := []func(*rand.Rand) string{
 		s.kill, s.stop, s.killAll, s.isolate, s.killDriver, s.etcdOutage, s.restoreEtcd, s.hang,
-	})(r)
+	}
+	if slices.ContainsFunc(s.kinds, func(k stormKind) bool { return k.destroys }) {
+		faults = append(faults, s.wipe, s.damageLog, s.damageStore, s.move)
+	}
+	return stormPick(r, faults)(r)
+}
+
+// affected returns the partition that harm to the replica with some number counts for.
+func (g stormGrowth) affected(number int) int {
+	if g.open {
+		return stormAnyPartition
+	}
+	return number
 }
 
 func (s *storm) ordered() bool { return order(s.Cluster).Partitions != 0 }

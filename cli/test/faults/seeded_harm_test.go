@@ -16,6 +16,9 @@ import (
 // stormAnyReplica is the raft id of a harm that may pass to other replicas, and so never counts as over.
 const stormAnyReplica = math.MaxUint64
 
+// stormAnyPartition is the partition of a harm that a growth may pass on. It counts for all of them.
+const stormAnyPartition = -1
+
 // stormHarm is a replica that has lost data, or is about to.
 type stormHarm struct {
 	partition int
@@ -48,15 +51,23 @@ func stormRaftID(n *Node, partition int) (id uint64) {
 // mayHarm reports whether the partitions keep an intact majority if each loses one replica.
 func (s *storm) mayHarm(partitions ...int) bool {
 	groups := s.Groups()
-	if !s.grownOrNot(groups) {
+	settled := s.growth.to == len(groups) && s.Settled() == nil
+	if s.growth.open = s.growth.open && !settled; len(groups) < s.partitions() { // etcd was restored
 		return false
 	}
-	s.harmed = slices.DeleteFunc(s.harmed, func(h *stormHarm) bool { return h.over(&groups[h.partition]) })
-	for _, p := range partitions {
-		if leader := groups[p].Leader; leader == nil || len(leader.Conf.Voters) < 3 {
-			return false
+	s.harmed = slices.DeleteFunc(s.harmed, func(h *stormHarm) bool {
+		if h.partition != stormAnyPartition {
+			return h.over(&groups[h.partition])
 		}
-		if slices.ContainsFunc(s.harmed, func(h *stormHarm) bool { return h.partition == p }) {
+		// All replicas have caught up, but a garbled file may still wait to be read.
+		leader := groups[0].Leader
+		return settled && leader != nil && h.raftID != stormAnyReplica &&
+			(h.rebuilt == nil || h.rebuilt(leader, leader))
+	})
+	for p, g := range groups {
+		harmed := func(h *stormHarm) bool { return h.partition == p || h.partition == stormAnyPartition }
+		if (s.growth.open || slices.Contains(partitions, p)) &&
+			(g.Leader == nil || len(g.Leader.Conf.Voters) < 3 || slices.ContainsFunc(s.harmed, harmed)) {
 			return false
 		}
 	}
@@ -65,6 +76,10 @@ func (s *storm) mayHarm(partitions ...int) bool {
 
 // harm records that a node's replicas of the partitions aren't intact.
 func (s *storm) harm(n *Node, rebuilt func(r, leader *Replica) bool, partitions ...int) {
+	if s.growth.open {
+		s.harmed = append(s.harmed, &stormHarm{partition: stormAnyPartition, rebuilt: rebuilt})
+		return
+	}
 	for _, p := range partitions {
 		s.harmed = append(s.harmed, &stormHarm{partition: p, raftID: stormRaftID(n, p), rebuilt: rebuilt})
 	}
@@ -72,7 +87,7 @@ func (s *storm) harm(n *Node, rebuilt func(r, leader *Replica) bool, partitions 
 
 // held returns the partitions that have a directory on a node.
 func (s *storm) held(n *Node) (partitions []int) {
-	for p := range s.partitions() {
+	for p := range max(s.partitions(), s.growth.to) {
 		if _, err := os.Stat(n.ReplicaDir(p)); err == nil {
 			partitions = append(partitions, p)
 		}

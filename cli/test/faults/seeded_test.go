@@ -114,7 +114,9 @@ func (s *storm) run(c *Cluster) {
 	s.Cluster = c
 	w := c.WriteLoad(Load{Every: 400 * time.Millisecond, TTL: 10 * time.Second, Slack: stormSlack})
 	w.Progress()
-	s.writeCanaries()
+	for p := range s.opts.Partitions {
+		c.Must(s.writeCanaries(p, s.opts.Partitions))
+	}
 	for range stormFaults {
 		s.backups = append(s.backups, c.Etcd.Backup())
 		s.pass(stormTime(s.random, 10*time.Millisecond, 25*time.Second))
