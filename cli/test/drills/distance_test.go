@@ -68,7 +68,8 @@ func TestDistantDiffOfBusyHashes(t *testing.T) {
 		d.do("set first 1")
 		d.catchUp()
 		began := time.Now()
-		diff := d.spawnOn(d.primary.Host.Neighbour().Dial, d.story.of("ada"), d.command("diff"))
+		// From the primary's site, a read of the standby travels with the writes, and may find the hashes equal.
+		diff := d.spawnOn(d.standby.Host.Neighbour().Dial, d.story.of("ada"), d.command("diff"))
 		for round := 0; diff.running(); round++ {
 			sure(d.primary.clients[0].Pipelined(d.ctx, func(p redis.Pipeliner) error {
 				for i := range hashes {
