@@ -175,7 +175,7 @@ func (s *stream) otherHistory(ctx context.Context) error {
 		return err
 	}
 	var grown int64
-	if tail.partitions > s.partitions && tail.born == s.part.moment().Born {
+	if tail.partitions > s.partitions { // if the source was rebuilt instead, the next attempt hears so from the target
 		grown = tail.written
 	}
 	return &feed.Error{
