@@ -101,7 +101,7 @@ func (d draining) unready() (reason, remedy string) {
 			return "no syncer runs it", "start its syncer"
 		case !begun || !owned || p.Epoch != owner.Epoch || p.State != changefeed.Normal || p.InSnapshot || p.Forced:
 			return "it has trouble, or is still starting", command("query")
-		case p.Figures.LagEntries > 0 && p.Figures.LagSeconds > mostLag+p.LingerSeconds:
+		case p.Figures.LagEntries > 0 && p.Figures.LagSeconds > mostLag+p.LingerSeconds+p.Figures.RoundTripSeconds:
 			return "it is more than a second behind", "wait until it has caught up: " + command("query")
 		case d.Spec.IsLink() && p.Room == nil:
 			return "it is still starting, or runs in an earlier release", "wait, or upgrade its syncer"
