@@ -45,6 +45,7 @@ type failback struct {
 // The application keeps writing only some of its keys, so that the others stay as the failure has left them.
 func (d *drill) failBack(with answers) (asked []string) {
 	d.failbacks++
+	d.readyTopics()
 	if d.fullSyncIsDue() {
 		with.diverged = d.primary.ID
 	}

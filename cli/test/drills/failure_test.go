@@ -40,6 +40,7 @@ func (d *drill) stopSending() {
 	for _, p := range d.syncers[d.primary.ID][:len(d.others(d.primary))] { // a consumer goes on
 		p.end()
 	}
+	pass(2 * d.delay) // their last heartbeats are still on the line
 	d.cut()
 }
 
@@ -64,6 +65,7 @@ func (d *drill) promote() {
 		d.promoteAtRandom(line)
 	}
 	grown()
+	d.growths.topicsMove = false
 	d.must(d.differences(d.primary))
 	d.work(24)
 	d.mayGrow(d.primary)

@@ -92,6 +92,7 @@ func (d *drill) atRandom() {
 		} else {
 			d.recoverAtRandom()
 		}
+		d.growths.topicsMove = false
 		d.changeUsers()
 		d.verify()
 		pass(pick(d, time.Second, shortLife+time.Second))
@@ -113,6 +114,7 @@ func (d *drill) proceedAtRandom() {
 	} else if d.growthIsDue() {
 		d.growWhileLagging()
 	}
+	d.readyTopics()
 	switch d.rng.IntN(12) {
 	case 0:
 		pick(d, d.backUp, d.undoMistake, d.undoMistake)()

@@ -36,6 +36,22 @@ func (d *drill) growAlike(grown *cluster) {
 	}
 }
 
+// readyTopics gives both clusters the same count before topics move, whatever the state of their links.
+func (d *drill) readyTopics() {
+	if d.growths.topicsMove = false; d.topic == "" {
+		return
+	}
+	for _, c := range d.clusters() {
+		for c.Partitions < max(d.primary.Partitions, d.standby.Partitions) {
+			pass(5 * time.Second) // an old primary that has just started finds out that its topics were taken over
+			if d.removeFenced(); !d.tryGrow(c, true) {
+				d.Fatalf("%s can't grow like the other cluster", c)
+			}
+		}
+	}
+	d.growths.topicsMove = true
+}
+
 func (d *drill) awaitImmovable(want int) {
 	d.removeFenced()
 	d.await(time.Minute, func() error {
