@@ -9,6 +9,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/changefeed/standing"
+	"github.com/zankv/zankv/cdc/client/replaypb"
+	"github.com/zankv/zankv/cdc/event"
 )
 
 // PartitionLogs is the state of one partition as the nodes report it.
@@ -16,6 +18,28 @@ type PartitionLogs struct {
 	// Leader is "" if the partition has none.
 	Leader string
 	Logs   []Log
+	// former is the last event of the partition that had this number before the last growth, and start is where this
+	// one begins. Both are zero if there was none.
+	former, start event.Position
+}
+
+// Resumes returns the position after which a changefeed with a checkpoint reads this partition's log.
+func (p PartitionLogs) Resumes(checkpoint event.Position) event.Position {
+	if p.former.Compare(checkpoint) <= 0 && checkpoint.Compare(p.start) < 0 {
+		return p.start
+	}
+	return checkpoint
+}
+
+func (p *PartitionLogs) descend(growths []*replaypb.Growth, number uint32) {
+	if len(growths) == 0 {
+		return
+	}
+	if g := growths[len(growths)-1]; int(number) < len(g.Ends) {
+		last := g.Ends[number].GetLast()
+		p.former = event.Position{Term: last.GetTerm(), Index: last.GetIndex()}
+		p.start = event.Position{Term: g.Start.GetTerm(), Index: g.Start.GetIndex()}
+	}
 }
 
 // logsAtOnce bounds the number of partitions that are asked at the same time.
@@ -27,6 +51,7 @@ func (c *Cluster) NamespaceLogs(ctx context.Context, namespace string) (map[uint
 	if err != nil {
 		return nil, err
 	}
+	top, _ := c.nodes.Topology(ctx, namespace) // the logs are of use without the growths
 	logs := make([][]Log, len(partitions))
 	var group errgroup.Group
 	group.SetLimit(logsAtOnce)
@@ -39,7 +64,9 @@ func (c *Cluster) NamespaceLogs(ctx context.Context, namespace string) (map[uint
 	err = group.Wait()
 	all := make(map[uint32]PartitionLogs, len(partitions))
 	for i, p := range partitions {
-		all[p.Number] = PartitionLogs{Leader: p.Leader, Logs: logs[i]}
+		seen := PartitionLogs{Leader: p.Leader, Logs: logs[i]}
+		seen.descend(top.GetGrowths(), p.Number)
+		all[p.Number] = seen
 	}
 	return all, err
 }

@@ -145,3 +145,22 @@ func (d *drill) growWithoutCreate() {
 	d.verify()
 	noFullSync()
 }
+
+// The syncer ends before it has saved a position in the new partitions.
+func TestDrainedLinkHasLostNothing(t *testing.T) {
+	play(t, 1, setup{partitions: [2]int{1, 1}, delay: 50 * time.Millisecond}, func(d *drill) {
+		d.work(20)
+		noFullSync := d.settleLinks()
+		d.primary.Grow(d.T, 2)
+		d.unlink(d.primary)
+		d.work(20)
+		pass(time.Minute)
+		said := d.run("zankv-cdc doctor --nodes "+d.primary.GRPC, 1).String()
+		if strings.Contains(said, "log-compacted") || strings.Contains(said, "place-at-risk") {
+			d.Fatal("doctor expects a full sync")
+		}
+		d.link(d.primary)
+		d.verify()
+		noFullSync()
+	})
+}

@@ -102,6 +102,7 @@ func log(s *feeds.Status, st standing.Partition, look Seen) []Finding {
 	}
 	var lost []Finding
 	if st.Begun && !st.Progress.Position.IsZero() && !explained(st) {
+		st.Progress.Position = look.Resumes(st.Progress.Position)
 		lost = place(s, st, name, answered, len(silent) == 0)
 	}
 	if (st.State == changefeed.Paused || st.Owner == "") && len(lost) == 0 {
