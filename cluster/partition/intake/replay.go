@@ -109,8 +109,9 @@ func (c *rangeCall) refusal(held *knownSender) error {
 		return refusal(RefusedState, nil, "the sender isn't known here: open it first")
 	}
 	at := &held.at
-	if c.rng.Life.follows(at) {
-		return refusal(RefusedHistory, at, "%s", anotherHistory(at, c.rng.Life))
+	if c.rng.Life.follows(at) { // a former partition's last heartbeat may arrive after its children have opened
+		return refusal(RefusedHistory, at, "its position, %s, belongs to another history than the range's (%s): "+
+			"the sender opens again, and learns whether it needs a full sync", at.Reached, c.rng.Life.History)
 	}
 	if why := r.sources.needsSync(at, r.core.Store().Watermark()); why != "" {
 		return refusal(RefusedNeedsSync, at, "%s", why)
