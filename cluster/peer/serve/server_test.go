@@ -19,6 +19,7 @@ import (
 func TestPlace(t *testing.T) {
 	w := start(t, Options{})
 	want := &replaypb.OpenResponse{Cluster: "dc-b", Reached: &replaypb.Cursor{Position: &replaypb.Position{Term: 1, Index: 4}, Done: 2}, Time: 7, Why: "fine", Watermark: 5, MaxEventBytes: 64 << 20}
+	want.FollowsGrowths = true
 	open, err := w.replay.Open(w.context(), &replaypb.OpenRequest{Namespace: "default", Sender: sender()})
 	if err != nil || !proto.Equal(open, want) {
 		t.Errorf("open: %v, %v", open, err)
