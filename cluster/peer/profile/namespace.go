@@ -155,10 +155,6 @@ func (n Namespace) readScripts(ctx context.Context, codes []string) (r *replaypb
 // AddScripts stores scripts in all partitions of database 0, from which the other databases borrow them. The
 // first partition comes last, so Scripts lists only those that all have.
 func (n Namespace) AddScripts(ctx context.Context, codes [][]byte) error {
-	top, err := n.Cluster.Recent(ctx, n.Name)
-	if err != nil {
-		return err
-	}
 	add := func(ctx context.Context, partition uint32) error {
 		return n.call(ctx, n.Name, partition, func(ctx context.Context, c replaypb.ProfilesClient) error {
 			req := &replaypb.AddScriptsRequest{Namespace: n.Name, Partition: partition, Codes: codes}
@@ -166,10 +162,19 @@ func (n Namespace) AddScripts(ctx context.Context, codes [][]byte) error {
 			return err
 		})
 	}
-	if err := each(ctx, 1, len(top.Partitions), add); err != nil {
-		return err
+	for done := 0; ; { // a growth may add partitions meanwhile
+		top, err := n.Cluster.Topology(ctx, n.Name)
+		if err != nil || len(top.Partitions) <= done {
+			return err
+		}
+		done = len(top.Partitions)
+		if err := each(ctx, 1, done, add); err != nil {
+			return err
+		}
+		if err := add(ctx, 0); err != nil {
+			return err
+		}
 	}
-	return add(ctx, 0)
 }
 
 // Note stores another cluster's profile, without its secrets.
