@@ -31,6 +31,9 @@ const (
 	diskNewsAge = 3
 	// overdueAfter is the number of election timeouts for which messages collect in the inbox.
 	overdueAfter = 5
+	// recoverTogether is the number of election timeouts for which a leader with a quick disk doesn't count on a node
+	// that was unfit. After a common stall, its own node becomes fit at about the same time.
+	recoverTogether = 10
 )
 
 // ErrStuck is returned for questions to a loop that has begun no round for several election timeouts.
@@ -51,7 +54,7 @@ type disks struct {
 
 // diskNews is the part of an extent that concerns the sender's disk.
 type diskNews struct {
-	at              int64
+	at, unfitAt     int64 // of the last extent, and of the last one that said unfit; 0 for none
 	strained, unfit bool
 }
 
@@ -83,7 +86,12 @@ func (d *disks) note(from transport.NodeID, context []byte, now int64) {
 	if d.mu.others == nil {
 		d.mu.others = make(map[transport.NodeID]diskNews)
 	}
-	d.mu.others[from] = diskNews{at: now, strained: strainedIn(context), unfit: unfitIn(context)&UnfitDisk != 0}
+	news := d.mu.others[from]
+	news.at, news.strained, news.unfit = now, strainedIn(context), unfitIn(context)&UnfitDisk != 0
+	if news.unfit {
+		news.unfitAt = now
+	}
+	d.mu.others[from] = news
 }
 
 // replaceable reports whether the other voters can elect a leader and commit without this replica.
@@ -91,12 +99,14 @@ func (g *Group) replaceable() bool {
 	d := &g.node.disks
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	since := g.node.clock.now() - diskNewsAge*int64(g.node.ElectionTimeout())
+	timeout := int64(g.node.ElectionTimeout())
+	since := g.node.clock.now() - diskNewsAge*timeout
 	quick, fit := make(map[uint64]bool), false
 	for id := range g.voters.IDs() {
 		news, known := d.mu.others[g.cfg.Nodes[id]]
 		quick[id] = id != g.cfg.Replica && known && news.at > since && !news.strained
-		fit = fit || quick[id] && !news.unfit
+		settled := news.unfitAt == 0 || news.at-news.unfitAt > recoverTogether*timeout
+		fit = fit || quick[id] && !news.unfit && (settled || d.strained.Load())
 	}
 	return fit && g.voters.VoteResult(quick) == quorum.VoteWon
 }

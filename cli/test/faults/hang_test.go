@@ -128,8 +128,12 @@ func TestSlowDisksCauseNoElection(t *testing.T) {
 		}
 		c.Red(health.DiskSlow)
 		for _, n := range c.Nodes {
-			n.Disk.Thaw()
+			if n != leader {
+				n.Disk.Thaw()
+			}
 		}
+		c.Sleep(3 * time.Second) // so the others are trusted first
+		leader.Disk.Thaw()
 		c.Green()
 		if got := leader.Must("GET", "k"); got != "1" || hangTerm(c) != term {
 			c.T.Errorf("got %q in term %d, want 1 in term %d", got, hangTerm(c), term)
