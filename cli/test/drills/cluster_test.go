@@ -23,6 +23,8 @@ type cluster struct {
 	backedUp bool
 	// overrode says that it has grown with --allow-full-sync, and its links may not have caught up since.
 	overrode bool
+	// successor is the target of its last switchover.
+	successor *cluster
 }
 
 func (c *cluster) String() string { return c.ID }

@@ -1,6 +1,7 @@
 package drills
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -87,6 +88,17 @@ func (d *drill) growSoon(c *cluster, within time.Duration) (grown func() bool) {
 			d.growths.overridden = d.growths.overridden || c.overrode
 		}
 		return len(obstacles) == 0
+	}
+}
+
+// finishSwitch follows a growth's advice if a switchover was killed before it told the old primary of its end.
+func (d *drill) finishSwitch(c *cluster) {
+	if c.successor != nil && strings.Contains(fmt.Sprint(c.DryRun(d.T, 2*c.Partitions).Obstacles), "a switch to") {
+		code := 0
+		if c.successor != d.primary { // the command ends the old switch, and refuses a new one
+			code = 3
+		}
+		d.run("zankv-repair switchover --from "+c.GRPC+" --to "+c.successor.GRPC, code)
 	}
 }
 

@@ -133,3 +133,22 @@ func TestGrowthEndsAComparison(t *testing.T) {
 		}
 	})
 }
+
+// The switch is complete, but the old primary hasn't heard so. In the mesh, its successor has handed over too.
+func TestGrowthAfterASwitchWithoutItsLastCall(t *testing.T) {
+	for name, mesh := range map[string]bool{"pair": false, "mesh": true} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 1, setup{mesh: mesh, partitions: [2]int{1, 1}}, func(d *drill) {
+				first := d.primary
+				d.work(20)
+				d.switchWith(func(h *handover) { h.interrupt(d.ada, h.forward, &trap{mishap: crash, posts: 5}) })
+				d.awaitObstacle(first, "a switch to")
+				if mesh {
+					d.standby, d.third = d.third, d.standby
+					d.switchWith((*handover).undisturbed)
+				}
+				d.grow(first)
+			})
+		})
+	}
+}

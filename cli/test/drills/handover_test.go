@@ -58,6 +58,7 @@ func (h *handover) settle() {
 		h.Fatal("no cluster is open")
 	}
 	if h.moved {
+		h.primary.successor = h.standby
 		h.primary, h.standby, h.report = h.standby, h.primary, nil
 	}
 	h.reconnect()

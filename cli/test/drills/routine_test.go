@@ -70,6 +70,7 @@ func (d *drill) grow(c *cluster) {
 		return
 	}
 	d.tell("%s grows to %d partitions", c, 2*c.Partitions)
+	d.finishSwitch(c)
 	c.Grow(d.T, 2*c.Partitions)
 	d.work(20)
 	d.growAlike(c)

@@ -30,6 +30,7 @@ func (d *drill) growAlike(grown *cluster) {
 	for _, c := range d.others(grown) {
 		if d.topic != "" && c.Partitions < grown.Partitions {
 			d.awaitImmovable(len(topics))
+			d.finishSwitch(c)
 			c.Grow(d.T, grown.Partitions)
 			d.awaitImmovable(0)
 		}
@@ -44,6 +45,7 @@ func (d *drill) readyTopics() {
 	for _, c := range d.clusters() {
 		for c.Partitions < max(d.primary.Partitions, d.standby.Partitions) {
 			pass(5 * time.Second) // an old primary that has just started finds out that its topics were taken over
+			d.finishSwitch(c)
 			if d.removeFenced(); !d.tryGrow(c, true) {
 				d.Fatalf("%s can't grow like the other cluster", c)
 			}
