@@ -40,6 +40,8 @@ type Options struct {
 	Open map[string]worker.OpenSink
 	// MayTry reports whether a call may make this node connect to a sink. nil: all may.
 	MayTry func(ctx context.Context) bool
+	// MayUse returns an error if a call may not use the namespace of the changefeed that it has found. It may be nil.
+	MayUse func(ctx context.Context, namespace string) error
 	Logger *slog.Logger
 	// PauseWithin is how long Pause waits until the owners have stopped (15 s).
 	PauseWithin time.Duration
@@ -201,11 +203,14 @@ func State(f *changefeed.Feed, partitions uint32, now time.Time) changefeed.Stat
 // just have created it.
 func (s *Server) find(ctx context.Context, id string) (*changefeed.Feed, error) {
 	const moment = 500 * time.Millisecond
-	if f := s.opts.Registry.View().Feeds[id]; f != nil {
-		return f, nil
+	v := s.opts.Registry.View()
+	if v.Feeds[id] == nil {
+		v = s.await(ctx, moment, func(v *changefeed.View) bool { return v.Feeds[id] != nil })
 	}
-	v := s.await(ctx, moment, func(v *changefeed.View) bool { return v.Feeds[id] != nil })
 	if f := v.Feeds[id]; f != nil {
+		if s.opts.MayUse != nil {
+			return f, s.opts.MayUse(ctx, f.Spec.Namespace)
+		}
 		return f, nil
 	}
 	if v.Revision == 0 {

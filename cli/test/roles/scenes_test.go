@@ -311,3 +311,15 @@ func (w *world) audited(file string) (lines string) {
 	}
 	return lines
 }
+
+// A node waits a moment for a changefeed that it doesn't know, and learns its namespace only then.
+func TestChangefeedCreatedDuringACall(t *testing.T) {
+	inWorld(t, byToken, func(w *world) {
+		cl, c := w.cluster(home, firstNode), w.as(allowed)
+		feeds := adminpb.NewChangefeedsClient(c.grpc(cl.nodes[0].grpc))
+		time.AfterFunc(200*time.Millisecond, func() { _ = cl.store.Changefeeds().Create(w.t.Context(), link()) })
+		if f, err := feeds.Get(c.context(), &adminpb.GetRequest{Id: "link"}); status.Code(err) != codes.Unauthenticated {
+			w.t.Errorf("without the password of shop: got %v, %v", f, err)
+		}
+	})
+}

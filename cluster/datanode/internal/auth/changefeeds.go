@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/grpc"
+
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin/adminpb"
 	"github.com/zankv/zankv/cluster/auth/access"
@@ -91,6 +93,16 @@ func (c *grpcCall) keepVisible(list *adminpb.ListResponse) {
 			return c.mayUse(f.GetSpec().GetNamespace()) != nil
 		})
 	}
+}
+
+// MayUse checks a running gRPC call against a namespace. Its changefeed may have been unknown when it was admitted.
+func (g *Guard) MayUse(ctx context.Context, namespace string) error {
+	method, _ := grpc.Method(ctx)
+	call, err := g.beginCall(ctx, method)
+	if err != nil {
+		return err
+	}
+	return call.mayUse(namespace)
 }
 
 // IsOperator reports whether a gRPC call comes from the operator.

@@ -54,6 +54,7 @@ type Options struct {
 	Sessions changefeed.Registry
 	// IsOperator reports whether a gRPC call comes from the operator.
 	IsOperator func(context.Context) bool
+	MayUse     func(ctx context.Context, namespace string) error // see admin.Options
 }
 
 // Service serves a node's change stream.
@@ -120,7 +121,7 @@ func (sv *Service) openChangefeeds() error {
 		Registry: o.Registry, Source: sv.Source, Partitions: sv.partitionsOf,
 		Sinks: o.Checks, Open: o.Sinks, Logger: o.Logger,
 		Databases: sv.furtherDatabases, LocalDeletion: sv.deletesLocally, MayTry: o.IsOperator,
-		Growing: sv.Growth().ordered,
+		Growing: sv.Growth().ordered, MayUse: o.MayUse,
 	})
 	sv.remote = remote.NewServer(remote.ServerOptions{
 		Registry: o.Sessions, Cluster: o.ClusterID, Logger: o.Logger,
