@@ -98,7 +98,7 @@ func (d *drill) finishSwitch(c *cluster) {
 		if c.successor != d.primary { // the command ends the old switch, and refuses a new one
 			code = 3
 		}
-		d.run("zankv-repair switchover --from "+c.GRPC+" --to "+c.successor.GRPC, code)
+		d.run("zankv-repair switchover --changefeeds --from "+c.GRPC+" --to "+c.successor.GRPC, code)
 	}
 }
 

@@ -45,6 +45,9 @@ func TestDrills(t *testing.T) {
 	t.Run("death after the commit", func(t *testing.T) {
 		play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 1}, failback: true}, (*drill).dieAfterCommit)
 	})
+	t.Run("switch back after the commit", func(t *testing.T) {
+		play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 1}}, (*drill).switchBackAfterCommit)
+	})
 	t.Run("two growths before the consumer", func(t *testing.T) {
 		play(t, 2, setup{broker: brokerOf(t), partitions: [2]int{2, 3}}, (*drill).growTwiceBeforeTheConsumer)
 	})

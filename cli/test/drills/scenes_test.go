@@ -123,6 +123,7 @@ func (d *drill) dieInSwitch(trap *trap) {
 	d.stopSending()
 	d.stop(d.primary)
 	d.promote()
+	d.standby.successor = d.primary
 	cleanUp := func() {
 		line, codes := h.back, []int{0, 3, 4}
 		if d.oneIn(3) {
@@ -140,8 +141,10 @@ func (d *drill) dieInSwitch(trap *trap) {
 	d.reconnect()
 	if d.failback {
 		d.failBack(d.drawAnswers())
-	} else {
-		d.reunite(d.chooseByPlan)
+		return
+	}
+	if d.reunite(d.chooseByPlan); d.topic != "" { // no switch goes to a cluster whose changefeeds another has paused
+		d.finishSwitch(d.standby)
 	}
 }
 
@@ -153,5 +156,16 @@ func (d *drill) dieAfterDrain() {
 	d.work(40)
 	d.dieInSwitch(&trap{mishap: kill, from: `"kind":"commit"`})
 	d.work(24)
+	d.verifyTopic()
+}
+
+// switchBackAfterCommit takes the manual way back to a primary that died with a switch in its record.
+func (d *drill) switchBackAfterCommit() {
+	if d.topic == "" {
+		d.publish()
+	}
+	d.work(20)
+	d.dieInSwitch(&trap{mishap: kill, from: `"kind":"commit"`, sent: true})
+	d.switchWith((*handover).undisturbed)
 	d.verifyTopic()
 }
