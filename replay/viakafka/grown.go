@@ -113,7 +113,8 @@ func roomOf(ctx context.Context, all *topics, namespace string, refusals map[kin
 		}
 		if refusals[k] != nil && (room.Partitions == 0 || n < room.Partitions) {
 			room = changefeed.Room{Partitions: n,
-				Limit:  fmt.Sprintf("its producer can't add partitions to topic %s, which has %d: %v", name, n, refusals[k]),
+				Limit: fmt.Sprintf("its producer can't add partitions to topic %s, which has %d: %v",
+					name, n, refusals[k]),
 				Remedy: "add them with kafka-topics.sh --alter, or restart the producer with the right to do so"}
 		}
 	}

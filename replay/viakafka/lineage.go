@@ -58,7 +58,8 @@ func (e Entry) orFirst(tail *header, cluster string, partition uint32, neverWrit
 	if g == nil || partition >= g.To || tail == nil && !neverWritten || tail != nil && !e.descendsFrom(tail) {
 		return tail
 	}
-	after, before := store.Partitioning{Hash: e.Hash, Partitions: g.To}, store.Partitioning{Hash: e.Hash, Partitions: g.From}
+	after := store.Partitioning{Hash: e.Hash, Partitions: g.To}
+	before := store.Partitioning{Hash: e.Hash, Partitions: g.From}
 	first := &header{
 		cluster: cluster, namespace: e.Name, hash: e.Hash, partition: partition, partitions: g.To, written: g.Time,
 		history: event.History(g.Histories[partition]), born: g.Ends[after.Sharing(partition, before).First].GetBorn(),

@@ -132,7 +132,8 @@ func source(c *cli.Context, base *backupdir.Backup) (*backupfmt.Archive, error) 
 	case !hasMoment(c):
 		return nil, nil
 	case base.Manifest == nil || base.Manifest.Archive == nil:
-		return nil, failure.Misuse(errors.New("--archive is missing: the backup doesn't name the archive that continues it"))
+		return nil, failure.Misuse(errors.New(
+			"--archive is missing: the backup doesn't name the archive that continues it"))
 	}
 	return base.Manifest.Archive, nil
 }
@@ -188,10 +189,12 @@ func lacksOf(r *pitr.Result, say func(string)) (all []string) {
 func told(r *pitr.Result) string {
 	line := "there was no change since the backup"
 	if r.Changes > 0 {
-		line = fmt.Sprintf("added %s since the backup, the last one from %s", term.Count(uint64(r.Changes), "change"), r.Last.Format(time.RFC3339Nano))
+		line = fmt.Sprintf("added %s since the backup, the last one from %s",
+			term.Count(uint64(r.Changes), "change"), r.Last.Format(time.RFC3339Nano))
 	}
 	if r.Streams > 0 {
-		line += fmt.Sprintf("; %s at that moment aren't in it, because the backup was made without streams", term.Count(uint64(r.Streams), "stream"))
+		line += fmt.Sprintf("; %s at that moment aren't in it, because the backup was made without streams",
+			term.Count(uint64(r.Streams), "stream"))
 	}
 	return line
 }

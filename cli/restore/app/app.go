@@ -53,7 +53,8 @@ func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 			&cli.StringFlag{Name: "table", DefaultText: "the backup's", Usage: "`TABLE` to restore into"},
 			&cli.Int64Flag{Name: "qps", Value: 1000, Usage: "write at most this `NUMBER` of keys per second; 0: no limit"},
 			&cli.StringFlag{Name: "to",
-				Usage: "point-in-time recovery: add the archived changes since the backup, up to and including this `TIME`. " +
+				Usage: "point-in-time recovery: add the archived changes since the backup, " +
+					"up to and including this `TIME`. " +
 					"It is a time (2026-12-18T10:00:00Z), latest, or a position for each partition (0=2-1041,1=2-99)"},
 			&cli.StringFlag{Name: "before",
 				Usage: "like --to, but without the changes at this `TIME`, such as a FLUSHDB that zankv-cdc tail shows"},

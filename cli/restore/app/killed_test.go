@@ -164,7 +164,8 @@ func (k *killing) changeTarget() {
 		if len(k.restored[name]) > 60_000 && strings.Contains(k.options, "--if-absent") {
 			line = "DEL K" // whether a write stays depends on whether the collection was complete
 		}
-		k.Log(number, line, key, k.target.db[number[0]-'0'].Do(k.Context(), arguments(strings.Replace(line, "K", key, 1))...).Err())
+		k.Log(number, line, key,
+			k.target.db[number[0]-'0'].Do(k.Context(), arguments(strings.Replace(line, "K", key, 1))...).Err())
 		changed = append(changed, name)
 	}
 	now := k.content(k.target)

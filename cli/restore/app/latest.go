@@ -18,7 +18,8 @@ import (
 func wholeBackups(dir string) []backupdir.Listed {
 	all, _ := backupdir.List(dir) // opening the path reports what is wrong with it
 	all = slices.DeleteFunc(all, func(l backupdir.Listed) bool { return l.Manifest == nil || !l.Manifest.Whole() })
-	if slices.ContainsFunc(all, func(l backupdir.Listed) bool { return l.Manifest.Namespace != all[0].Manifest.Namespace }) {
+	foreign := func(l backupdir.Listed) bool { return l.Manifest.Namespace != all[0].Manifest.Namespace }
+	if slices.ContainsFunc(all, foreign) {
 		return nil
 	}
 	slices.SortStableFunc(all, func(a, b backupdir.Listed) int { return a.Manifest.Finished.Compare(b.Manifest.Finished) })

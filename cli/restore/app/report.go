@@ -45,7 +45,8 @@ func describeExisting(j *job) (all []databaseExisting, text string) {
 	for _, p := range j.parts {
 		number := cmp.Or(client.DatabaseOf(j.top, j.namespace).Number, p.Number)
 		all = append(all, databaseExisting{number, p.existing})
-		text += fmt.Sprintf("database %d: %s would be %s", number, term.Count(uint64(p.existing.Keys), "existing key"), fate)
+		text += fmt.Sprintf("database %d: %s would be %s",
+			number, term.Count(uint64(p.existing.Keys), "existing key"), fate)
 		if n := p.existing.Unknown; n > 0 {
 			text += fmt.Sprintf("; the cluster refused to answer for %d more", n)
 		}

@@ -60,7 +60,8 @@ func TestLinksContinueAfterAGrowth(t *testing.T) {
 					return p.Incr(d.ctx, "z:{t}").Err()
 				})
 				longest = max(longest, time.Since(began))
-				if both, failed := b.MGet(d.ctx, "a:{t}", "z:{t}").Result(); err != nil || failed != nil || both[0] != both[1] {
+				both, failed := b.MGet(d.ctx, "a:{t}", "z:{t}").Result()
+				if err != nil || failed != nil || both[0] != both[1] {
 					d.Errorf("%v, and the standby has %v, %v", err, both, failed)
 				}
 			}

@@ -12,7 +12,8 @@ func GrowthsOf(ns *meta.Namespace) (all []*replaypb.Growth) {
 	for i, g := range ns.Growths {
 		pb := &replaypb.Growth{From: g.From, To: g.To, Start: positionPB(g.Start), Time: g.Time}
 		for _, end := range g.Ends {
-			pb.Ends = append(pb.Ends, &replaypb.End{History: uint64(end.History), Born: end.Born, Last: positionPB(end.Last)})
+			pb.Ends = append(pb.Ends,
+				&replaypb.End{History: uint64(end.History), Born: end.Born, Last: positionPB(end.Last)})
 		}
 		for number := range int(g.To) {
 			pb.Histories = append(pb.Histories, uint64(ns.FirstHistory(i, number)))
