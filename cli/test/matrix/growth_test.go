@@ -148,11 +148,16 @@ func TestPositionsAcrossGrowths(t *testing.T) {
 	for _, old := range [][]string{
 		{tr.CDC, "tail", "--nodes", a.grpc, "--partition", "0", "--from", "2-3"},
 		{tr.CDC, "tail", "--nodes", a.grpc, "--from", moments[1].time},
-		{tr.Repair, "diff", "--a", a.grpc, "--b", tr.target("dc-b").grpc, "--since", "0=2-3,1=2-3,2=2-3,3=2-3"},
 	} {
 		if done := tr.try(old[0], old[1:]...); done.Code == 0 || done.Stdout != "" || !strings.Contains(done.Stderr, "grew from 2 to 4") {
 			t.Errorf("%q: exit code %d\n%.300s%s", old[1:], done.Code, done.Stdout, done.Stderr)
 		}
+	}
+	diff := tr.try(tr.Repair, "diff", "--a", a.grpc, "--b", tr.target("dc-b").grpc,
+		"--since", "0=2-3,1=2-3,2=2-3,3=2-3")
+	if diff.Code != 1 || strings.Count(diff.Stderr, "compared in full") != 4 ||
+		!strings.Contains(diff.Stderr, "240 differences") {
+		t.Errorf("diff since an old position: exit code %d\n%s", diff.Code, diff.Stderr)
 	}
 	// A link's checkpoint may be the position at which the partitions begin, and loss reads from there.
 	refusal := tr.try(tr.CDC, "tail", "--nodes", a.grpc, "--partition", "0", "--from", "2-3").Stderr
