@@ -22,7 +22,7 @@ import (
 type OpenSink func(source replay.Confirmer) (*replay.Sink, error)
 
 // backlog applies the records of a namespace's former partitions, before any new partition begins. It needs no
-// claims, because the target skips what it has, and because it never does a full sync.
+// claims, because the target skips duplicate changes, and because a backlog never does a full sync.
 type backlog struct {
 	c *Consumer
 	// turn is held while records are applied. It guards done, the time of the last growth that the target has reached.

@@ -75,7 +75,7 @@ func (p *pass) write(ctx context.Context) error {
 	}
 }
 
-// before does what is due between two records. at is the place before the second one's key.
+// before prepares for a record, and awaits the pending writes if the window is full. at is the place before its key.
 func (p *pass) before(ctx context.Context, rec *backupfmt.Record, at place) (err error) {
 	due := p.window >= windowBytes || time.Since(p.waited) >= windowTime
 	switch {

@@ -14,7 +14,7 @@ import (
 // planFormat changes only if an earlier program would misunderstand a plan.
 const planFormat = 1
 
-// Plan is what the first run of a restore has decided. It is stored as JSON.
+// Plan holds the choices of a restore's first run, such as its backup. It is stored as JSON.
 type Plan struct {
 	Format int `json:"format"`
 	// Command is a Digest of the options that decide the result, except for --data. Shown is for people.
