@@ -3,12 +3,14 @@ package datanode
 import (
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
@@ -57,6 +59,40 @@ func TestSentinelsAgreeAndKeepTheMaster(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			c.split(false)
 		}
+	})
+}
+
+// Clients drop their connections, amid a command, when the master changes.
+func TestGrowthAndBalancingKeepTheMaster(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		w := inMemory(t)
+		c := w.startCluster(4, 1, 3, 0, func(o *Options) {
+			o.Listeners.Sentinel = map[string]net.Listener{"default": w.listen()}
+		})
+		time.Sleep(8 * time.Second)
+		want := named(t, c.nodes...)
+		stays := func(when string) {
+			for range 20 {
+				if time.Sleep(250 * time.Millisecond); !slices.Equal(named(t, c.nodes...), want) {
+					t.Errorf("%s: the Sentinels name %q, want %q", when, named(t, c.nodes...), want)
+					return
+				}
+			}
+		}
+		find := func(is func(*testNode) bool) *testNode { return c.nodes[slices.IndexFunc(c.nodes, is)] }
+		first := meta.PartitionID{Namespace: "default"}
+		free := find(func(n *testNode) bool { return !c.store.View().Partition(first).Placement.Has(n.id) })
+		c.bring(first, free)
+		c.dismiss(first, find(func(n *testNode) bool { return n.bound == want[0] }), free)
+		stays("after the master has lost its replica")
+
+		for _, n := range c.nodes {
+			n.front.Holds().Hold("default")
+		}
+		leader, _ := c.raft(first)
+		must(t, leader.replica("default", 0).Growth().Seal(t.Context(), 1))
+		stays("while the partition is sealed")
 	})
 }
 

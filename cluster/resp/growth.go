@@ -68,6 +68,9 @@ func (h *Holds) Release(home string) {
 	}
 }
 
+// Held reports whether commands on a namespace wait.
+func (h *Holds) Held(name string) bool { return h.on(name) != nil }
+
 // isOfFamily reports whether a name is that of a namespace or of one of its databases.
 func isOfFamily(name, home string) bool {
 	for number := 0; number < database.Count && strings.HasPrefix(name, home); number++ {

@@ -25,8 +25,9 @@ type candidate struct {
 func (c *candidate) alive() bool { return c.answer != nil && c.answer.InContact }
 
 // candidates returns the nodes that can be named, by id: those with the first partition, and further ones if
-// these are few. All nodes find the same ones.
-func candidates(view *meta.View, namespace string) (all []candidate) {
+// these are few. All nodes find the same ones. The masters that they name stay candidates without that partition,
+// or balancing would disconnect the clients.
+func candidates(view *meta.View, namespace string, masters []string) (all []candidate) {
 	ns := view.Namespaces[namespace]
 	if ns == nil || len(ns.Partitions) == 0 {
 		return nil
@@ -35,7 +36,7 @@ func candidates(view *meta.View, namespace string) (all []candidate) {
 		for _, id := range slices.Sorted(maps.Keys(view.Nodes)) {
 			node := view.Nodes[id]
 			port := portOf(node, node.NamespacePorts[namespace])
-			fits := holds || node.Live && len(all) < leastCandidates
+			fits := holds || node.Live && (len(all) < leastCandidates || slices.Contains(masters, port))
 			if port != "" && node.Role == "" && ns.Partitions[0].Placement.Has(id) == holds && fits {
 				all = append(all, candidate{id: id, http: nodeapi.Address(&node.Node), port: port})
 			}

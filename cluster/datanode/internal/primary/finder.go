@@ -19,6 +19,7 @@ import (
 // Front is the part of the Redis front end that this package needs.
 type Front interface {
 	Dismiss(namespace string)
+	Holds() *resp.Holds
 	Admits(nc net.Conn, namespace, user string, password []byte) bool
 }
 
@@ -82,7 +83,7 @@ func (f *Finder) watch(namespace string) *watch {
 }
 
 func (f *Finder) role(namespace string) *knownRole {
-	k, _ := f.roles.LoadOrStore(namespace, newKnownRole(f.Roles, namespace))
+	k, _ := f.roles.LoadOrStore(namespace, newKnownRole(&f.Options, namespace))
 	return k.(*knownRole)
 }
 

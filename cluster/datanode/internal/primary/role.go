@@ -26,7 +26,7 @@ type Roles interface {
 // knownRole is the role of a namespace, as the first partition that answers has it. The partitions differ only
 // during a switch.
 type knownRole struct {
-	roles     Roles
+	o         *Options
 	namespace string
 	last      atomic.Pointer[roleAnswer]
 
@@ -40,8 +40,8 @@ type roleAnswer struct {
 	at time.Time
 }
 
-func newKnownRole(roles Roles, namespace string) *knownRole {
-	k := &knownRole{roles: roles, namespace: namespace, asking: make(chan struct{}, 1)}
+func newKnownRole(o *Options, namespace string) *knownRole {
+	k := &knownRole{o: o, namespace: namespace, asking: make(chan struct{}, 1)}
 	k.last.Store(new(roleAnswer))
 	return k
 }
@@ -68,10 +68,14 @@ func (k *knownRole) refresh(ctx context.Context, partitions int) {
 		return
 	}
 	k.asked = time.Now()
-	role, err := k.roles.Ask(ctx, meta.PartitionID{Namespace: k.namespace, Number: k.partition % partitions})
+	role, err := k.o.Roles.Ask(ctx, meta.PartitionID{Namespace: k.namespace, Number: k.partition % partitions})
 	if err != nil {
 		k.partition++
-		return
+		// No leader answers during a growth's pause, and no role changes. The clients should wait where they are.
+		var inContact bool
+		if role, inContact = k.get(); !inContact || !k.o.Front.Holds().Held(k.namespace) {
+			return
+		}
 	}
 	k.last.Store(&roleAnswer{role, time.Now()})
 }

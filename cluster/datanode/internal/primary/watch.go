@@ -100,7 +100,7 @@ func (w *watch) run(ctx context.Context) {
 	group.Go(func() { w.recheck.run(ctx) })
 	for {
 		var nodes []string
-		for _, c := range candidates(w.o.Meta.View(), w.namespace) {
+		for _, c := range candidates(w.o.Meta.View(), w.namespace, w.masters()) {
 			if c.id != w.o.ID {
 				nodes = append(nodes, c.http)
 			}
@@ -199,7 +199,7 @@ func (w *watch) peerAnswers() (all []*nodeapi.Primary) {
 // candidates returns the candidates with their answers. complete says that each was asked at least once.
 func (w *watch) candidates(view *meta.View, own *nodeapi.Primary) (all []candidate, complete bool) {
 	answers := w.nodes.all()
-	all, complete = candidates(view, w.namespace), true
+	all, complete = candidates(view, w.namespace, w.masters()), true
 	for i := range all {
 		c, asked := &all[i], true
 		if c.answer = own; c.id != w.o.ID {
@@ -208,6 +208,17 @@ func (w *watch) candidates(view *meta.View, own *nodeapi.Primary) (all []candida
 		complete = complete && asked
 	}
 	return all, complete
+}
+
+// masters returns the addresses that this node and the candidates name.
+func (w *watch) masters() []string {
+	all := []string{w.verdict.Load().Master}
+	for _, a := range w.nodes.all() {
+		if a != nil {
+			all = append(all, a.Master)
+		}
+	}
+	return all
 }
 
 func (w *watch) others(view *meta.View, peers []*nodeapi.Primary) (all []string) {
