@@ -316,6 +316,21 @@ func TestNamespacesStayApart(t *testing.T) {
 	})
 }
 
+// A call of a former partition may arrive after one of its children. Its row would hold the watermark for ever.
+func TestFormerPartitionIsNotRegisteredAgain(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := newSide(t, "dc-b", 2, 1).parts[1]
+		open := func(number, of uint32) error {
+			id := store.SenderID{Cluster: "dc-a", Namespace: "default", Partition: number}
+			_, err := b.leader().replica.OpenSender(t.Context(), id, of, meta.HashCRC16, intake.Life{})
+			return err
+		}
+		must(t, open(0, 1))
+		must(t, open(1, 2))
+		b.unchanged("a late call", func() { refused(t, "the former partition", open(0, 1), intake.RefusedState) })
+	})
+}
+
 // A peer's confirmed time only moves forward, and each peer is registered once.
 func TestPeers(t *testing.T) {
 	inBubble(t, func(t *testing.T) {

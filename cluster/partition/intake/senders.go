@@ -67,7 +67,7 @@ func (r *Receiver) OpenSender(ctx context.Context, id store.SenderID, partitions
 		if known {
 			return at, fits(id, &at, partitions, hash)
 		}
-		return store.Sender{Partitions: partitions, Hash: hash}, r.alone(id)
+		return store.Sender{Partitions: partitions, Hash: hash}, r.admitSender(id, partitions, hash)
 	})
 }
 
@@ -83,7 +83,7 @@ func (r *Receiver) AdoptSender(ctx context.Context, id store.SenderID, partition
 			if err := fits(id, &at, partitions, hash); err != nil {
 				return at, err
 			}
-		} else if err := r.alone(id); err != nil {
+		} else if err := r.admitSender(id, partitions, hash); err != nil {
 			return at, err
 		}
 		at = asOfHistory(&at, life, event.Gap{})
@@ -197,12 +197,19 @@ func fits(id store.SenderID, at *store.Sender, partitions uint32, hash string) e
 		id, at.Partitions, at.Hash, partitions, hash)
 }
 
-// alone returns an error if another namespace of the sender's cluster is replicated into this one
-// already. A key doesn't tell from which of the two it came. So a full sync of one would delete the
-// keys of the other, as if its sender had deleted them.
-func (r *Receiver) alone(id store.SenderID) error {
+// admitSender returns an error if an unknown sender may not be registered.
+//
+// Only one namespace of a cluster is replicated into this one, because a key doesn't tell from which
+// of two it came. A full sync of one would delete the keys of the other.
+//
+// A partition that a growth has replaced may call after its children. Its row would never advance.
+func (r *Receiver) admitSender(id store.SenderID, partitions uint32, hash string) error {
 	for _, held := range r.senders {
-		if other := &held.id; other.Cluster == id.Cluster && other.Namespace != id.Namespace {
+		switch other := &held.id; {
+		case other.Cluster != id.Cluster:
+		case other.Namespace == id.Namespace && held.at.Partitions > partitions:
+			return fits(id, &held.at, partitions, hash)
+		case other.Namespace != id.Namespace:
 			return refusal(RefusedState, nil, "namespace %s of cluster %s is carried here already: a full sync of %s would delete what came from there; carry it to a namespace of its own, or forget the senders of %s first",
 				other.Namespace, id.Cluster, id.Namespace, other.Namespace)
 		}
