@@ -62,6 +62,14 @@ func (g Growth) HasGroups() (has bool) {
 	return has
 }
 
+// Peers returns the clusters that take the partition's changes.
+func (g Growth) Peers() (all []string) {
+	_ = g.r.read(func(s *store.Store) error { // see HasGroups
+		return s.Peers(func(cluster string, _ store.Peer) bool { all = append(all, cluster); return true })
+	})
+	return all
+}
+
 // Seal logs a barrier after which no leader serves: nothing is read, written, expired or taken from other clusters.
 // Only the feed stays readable. The errors are those of Obstacle, ErrNotLeader, ErrUnknownOutcome and ErrClosed.
 func (g Growth) Seal(ctx context.Context, attempt uint64) error {

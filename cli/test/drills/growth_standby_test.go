@@ -58,3 +58,17 @@ func TestScriptsReachAllPartitionsOfAGrowingStandby(t *testing.T) {
 		}
 	})
 }
+
+// The switchover has given the primary its checkpoints for the reverse link, whose syncer hasn't started.
+func TestAwaitedLinkIsAnObstacle(t *testing.T) {
+	play(t, 1, setup{partitions: [2]int{1, 1}}, func(d *drill) {
+		noFullSync := d.settleLinks()
+		d.run(d.command("switchover")+" --timeout 5s", 5)
+		d.work(10)
+		d.awaitObstacle(d.standby, "link to dc-a: it has no changefeed")
+		d.link(d.standby)
+		d.standby.Grow(d.T, 2)
+		d.catchUp()
+		noFullSync()
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
@@ -112,6 +113,8 @@ func (d draining) unready() (reason, remedy string) {
 	return "", ""
 }
 
+const orFullSync = "; or accept with --allow-full-sync that its target is unfit for a failover until that sync ends"
+
 // linkObstacle returns why an outbound link can't continue with so many partitions, or nil.
 func (d draining) linkObstacle(partitions uint32) *nodeapi.Obstacle {
 	name := "link " + d.Spec.ID + ": "
@@ -124,6 +127,26 @@ func (d draining) linkObstacle(partitions uint32) *nodeapi.Obstacle {
 	if reason == "" {
 		return nil
 	}
-	return &nodeapi.Obstacle{Reason: name + reason, FullSync: true,
-		Remedy: remedy + "; or accept with --allow-full-sync that its target is unfit for a failover until that sync ends"}
+	return &nodeapi.Obstacle{Reason: name + reason, FullSync: true, Remedy: remedy + orFullSync}
+}
+
+// Unlinked returns an obstacle if a namespace has fewer links than peers, or nil. A switchover registers its old
+// primary before the reverse link is defined, and nothing would deliver the last changes to that cluster.
+func (g Growth) Unlinked(ns *meta.Namespace, peers []string) *nodeapi.Obstacle {
+	links := 0
+	for _, d := range g.drains(ns, meta.Growing{}) {
+		if strings.HasPrefix(d.Spec.SinkURI, changefeed.ToKafka+"://") { // any number of clusters may read the topic
+			return nil
+		}
+		if d.Spec.IsLink() {
+			links++
+		}
+	}
+	if links >= len(peers) {
+		return nil
+	}
+	return &nodeapi.Obstacle{
+		Reason: "link to " + strings.Join(peers, " or ") + ": it has no changefeed for " + ns.Name, FullSync: true,
+		Remedy: "start its syncer; if that cluster is gone for good, POST /syncer/forget/ID" + orFullSync,
+	}
 }

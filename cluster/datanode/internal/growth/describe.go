@@ -61,6 +61,9 @@ func (s *Service) describeReplica(g *nodeapi.Growth, h replicas.Held, partitions
 	if err := h.Growth().Obstacle(); remedies[err] != "" {
 		g.Obstacles = append(g.Obstacles, nodeapi.Obstacle{Reason: name + ": " + err.Error(), Remedy: remedies[err]})
 	}
+	if o := s.o.Feeds.Growth().Unlinked(&h.Namespace.Meta, h.Growth().Peers()); o != nil {
+		g.Obstacles = append(g.Obstacles, *o)
+	}
 	if h.Growth().HasGroups() {
 		g.Readers = append(g.Readers, nodeapi.Reader{Name: "the consumer groups of __cdc__:" + name, Dropped: true,
 			Sees: "they are deleted: create them again, on the stream of each new partition"})

@@ -134,6 +134,9 @@ func (s *Service) sealReplica(ctx context.Context, name string, attempt uint64, 
 		return store.State{}, err
 	}
 	ns := &h.Namespace.Meta
+	if o := s.o.Feeds.Growth().Unlinked(ns, h.Growth().Peers()); o != nil && !s.o.Meta.View().Growing(ns).AllowFullSync {
+		return last, errors.New(o.Reason) // the peer was registered after the check
+	}
 	return last, s.await(ctx, name, attempt, func() error {
 		return s.o.Feeds.Growth().Drained(ns, s.o.Meta.View().Growing(ns), h.Partition(), last.LastEvent)
 	})
