@@ -55,6 +55,7 @@ type Server struct {
 	dir     Directory
 	opts    Options
 	metrics Metrics
+	lookups chan struct{} // see admitSnapshot
 }
 
 // Metrics are counters and gauges since the server was made.
@@ -74,7 +75,7 @@ func NewServer(dir Directory, opts Options) *Server {
 	opts.Bookmark = cmp.Or(opts.Bookmark, time.Second)
 	opts.Leaderless = cmp.Or(opts.Leaderless, 5*time.Second)
 	opts.Linger = cmp.Or(opts.Linger, 20*time.Millisecond)
-	return &Server{dir: dir, opts: opts}
+	return &Server{dir: dir, opts: opts, lookups: make(chan struct{}, max(opts.MaxSnapshots, 1))}
 }
 
 // Metrics returns the server's metrics.

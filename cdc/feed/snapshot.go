@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -19,11 +20,11 @@ import (
 
 // Snapshot serves one stream of a partition's state.
 func (s *Server) Snapshot(req *feedpb.SnapshotRequest, stream grpc.ServerStreamingServer[feedpb.SnapshotResponse]) error {
-	if n := s.metrics.Snapshots.Add(1); n > int64(s.opts.MaxSnapshots) {
-		s.metrics.Snapshots.Add(-1)
-		return status.Errorf(codes.ResourceExhausted, "feed: %d snapshots are served already; try another replica", s.opts.MaxSnapshots)
+	done, err := s.admitSnapshot(stream.Context(), req)
+	if err != nil {
+		return err
 	}
-	defer s.metrics.Snapshots.Add(-1)
+	defer done()
 	src, err := s.source(stream.Context(), req.Namespace, req.Partition)
 	if err != nil {
 		return toStatus(err)
@@ -38,6 +39,25 @@ func (s *Server) Snapshot(req *feedpb.SnapshotRequest, stream grpc.ServerStreami
 	defer out.hold.Release()
 	out.compressor.wanted = req.Compress
 	return toStatus(out.serve(src.ClusterID()))
+}
+
+// admitSnapshot bounds the open states. Single keys with their tombstones wait in their own queue, because a failback
+// reads them in all partitions at once, while full syncs may last for hours.
+func (s *Server) admitSnapshot(ctx context.Context, req *feedpb.SnapshotRequest) (done func(), err error) {
+	if req.Tombstones && len(req.Keys) > 0 {
+		select {
+		case s.lookups <- struct{}{}:
+			return func() { <-s.lookups }, nil
+		case <-ctx.Done():
+			return nil, status.FromContextError(ctx.Err()).Err()
+		}
+	}
+	if n := s.metrics.Snapshots.Add(1); n > int64(s.opts.MaxSnapshots) {
+		s.metrics.Snapshots.Add(-1)
+		return nil, status.Errorf(codes.ResourceExhausted, "feed: %d snapshots are served already; try another replica",
+			s.opts.MaxSnapshots)
+	}
+	return func() { s.metrics.Snapshots.Add(-1) }, nil
 }
 
 // openState opens a replica's state. It refuses a state that is older than the minimum position in
@@ -61,7 +81,7 @@ func openState(src Source, req *feedpb.SnapshotRequest) (StateReader, error) {
 	if r, ok := reader.(interface{ Until(before []byte) }); ok && !req.Tombstones {
 		r.Until(req.BeforeKey)
 	}
-	if r, ok := reader.(keySelector); ok && len(req.Keys) > 0 && !req.Tombstones {
+	if r, ok := reader.(keySelector); ok && len(req.Keys) > 0 {
 		r.Only(req.Keys)
 	}
 	if r, ok := reader.(interface{ Truncate(most uint64) }); ok && !req.Tombstones {
@@ -101,7 +121,7 @@ func (s *snapshot) serve(cluster string) error {
 	}
 	base.Partitions = s.cut.Partitions
 	_, canPick := s.reader.(keySelector)
-	base.Picked = canPick && len(s.req.Keys) > 0 && !s.req.Tombstones
+	base.Picked = canPick && len(s.req.Keys) > 0
 	for cluster, g := range s.cut.Gaps {
 		base.Gaps[cluster] = &feedpb.Gap{After: g.After, Before: g.Before}
 	}

@@ -39,7 +39,8 @@ type SnapshotConfig struct {
 	// no effect together with Tombstones.
 	BeforeKey []byte
 	// Keys asks for these keys only, in ascending order. Those that don't exist have no rows. Servers
-	// that don't support it are skipped. It goes neither with Tombstones nor with the bounds above.
+	// that don't support it are skipped. Together with Tombstones, such servers send all keys after
+	// AfterKey instead. It doesn't go with BeforeKey.
 	Keys [][]byte
 	// MostBytes, if it isn't 0, lets the server end a collection's rows as soon as its JSON is known
 	// to take more bytes. Count in its last row is then that of the whole collection. It has no
@@ -230,7 +231,7 @@ func (r *SnapshotReader) begin(b *feedpb.SnapshotBase) error {
 	if r.cfg.Tombstones && !b.Tombstones {
 		return fmt.Errorf("feed %s: %s runs an older program, whose snapshots have no tombstones", r.search.name(), r.conn.address)
 	}
-	if len(r.cfg.Keys) > 0 && !b.Picked {
+	if len(r.cfg.Keys) > 0 && !b.Picked && !r.cfg.Tombstones {
 		return fmt.Errorf("feed %s: %s runs an older program, which can't read single keys", r.search.name(), r.conn.address)
 	}
 	r.digest = r.base.Chain

@@ -148,7 +148,7 @@ func (n *Snapshot) FullRows(afterKey []byte) (*RowReader, error) {
 func (r *RowReader) Until(before []byte) { r.before = bytes.Clone(before) }
 
 // Only reads just these keys, which are in ascending order and belong to the caller. Omitted counts
-// nothing then. Call it before the first Next, and not for FullRows.
+// nothing then. Call it before the first Next.
 func (r *RowReader) Only(keys [][]byte) { r.only, r.picked = keys, true }
 
 // State returns the snapshot's state.
@@ -260,6 +260,12 @@ func (r *RowReader) nextKey() (more bool, err error) {
 	if more = r.advance(); !more && r.meta.Err() != nil {
 		return false, iterateError([]byte{famMeta}, r.meta.Err())
 	}
+	if r.tombstones != nil && r.picked {
+		if found, err := r.skipToWanted(); !found || err != nil {
+			return false, err
+		}
+		more = r.meta.Valid()
+	}
 	if r.tombstones != nil && r.tombstones.before(r.meta) {
 		return true, r.addDeletedKey()
 	}
@@ -285,7 +291,7 @@ func (r *RowReader) nextKey() (more bool, err error) {
 // advance moves the iterator to the next unread key.
 func (r *RowReader) advance() (more bool) {
 	switch {
-	case r.picked:
+	case r.picked && r.tombstones == nil:
 		return r.pick()
 	case !r.started:
 		r.started = true

@@ -68,6 +68,30 @@ func (g *tombstoneReader) before(meta engine.Iterator) bool {
 	return g.it.Valid() && (!meta.Valid() || bytes.Compare(g.key, meta.Key()[1:]) < 0)
 }
 
+// skipToWanted moves both iterators to the next of the wanted keys that exists or has tombstones.
+func (r *RowReader) skipToWanted() (found bool, err error) {
+	g := r.tombstones
+	for ; r.taken < len(r.only); r.taken++ {
+		key := r.only[r.taken]
+		if r.meta.Valid() && bytes.Compare(r.key(), key) < 0 {
+			r.snap.preloadSeeks(r.taken, r.only)
+			if r.meta.SeekGE(appendMetaKey(nil, key)); r.meta.Err() != nil {
+				return false, iterateError([]byte{famMeta}, r.meta.Err())
+			}
+		}
+		if g.it.Valid() && bytes.Compare(g.key, key) < 0 {
+			g.it.SeekGE(appendEscapedPrefix([]byte{famTombstone}, key))
+			if err := g.decodeKey(); err != nil {
+				return false, err
+			}
+		}
+		if r.meta.Valid() && bytes.Equal(r.key(), key) || g.it.Valid() && bytes.Equal(g.key, key) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
 // addDeletedKey adds the next row of a deleted key: first its tombstone, then the tombstones of its
 // elements.
 func (r *RowReader) addDeletedKey() error {

@@ -1227,8 +1227,8 @@ type SnapshotRequest struct {
 	Tombstones bool `protobuf:"varint,5,opt,name=tombstones,proto3" json:"tombstones,omitempty"`
 	// Only keys below this one, if it isn't empty. An older server ignores it and sends them all. It doesn't go with tombstones.
 	BeforeKey []byte `protobuf:"bytes,6,opt,name=before_key,json=beforeKey,proto3" json:"before_key,omitempty"`
-	// Only these keys, in ascending order. An older server ignores it: its base doesn't have SnapshotBase.picked. It goes neither with tombstones nor with the
-	// bounds above.
+	// Only these keys, in ascending order. An older server ignores it: its base doesn't have SnapshotBase.picked. It does not go with
+	// before_key.
 	Keys [][]byte `protobuf:"bytes,7,rep,name=keys,proto3" json:"keys,omitempty"`
 	// Add the libraries of functions and the definitions of indexes to the base.
 	Libraries bool `protobuf:"varint,8,opt,name=libraries,proto3" json:"libraries,omitempty"`
