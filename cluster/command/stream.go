@@ -91,6 +91,13 @@ func (t *streamState) parse(text []byte) (ok bool) {
 	return good == [5]bool{true, true, true, true, true}
 }
 
+// StreamEntries returns the id of a stream's first entry, and the number of its entries.
+func StreamEntries(m *event.Meta) (first event.StreamID, count uint64) {
+	var t streamState
+	t.parse(m.Value)
+	return t.first, t.length
+}
+
 // get reads a row with the command's own changes. value is empty if there is none.
 func (c *Context) get(s *stream, sub []byte) (r *streamRow, err error) {
 	if r = s.rows[string(sub)]; r != nil {

@@ -1,12 +1,15 @@
 package compare
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"strconv"
 	"unicode/utf8"
 
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -77,11 +80,18 @@ func (r *stateReader) read(key []byte) (*comparepb.State, error) {
 		out.Preview = [][]byte{Clip(m.Value, r.preview)}
 		return out, nil
 	}
+	var in store.Range
+	if m.Type == event.TypeStream { // its other rows are an anchor and the consumer groups
+		var first event.StreamID
+		first, out.Count = command.StreamEntries(&m)
+		in.From = cmp.Or(first, event.StreamID{Seq: 1}).AppendSub(nil)
+		in.To = append(event.StreamID{Ms: math.MaxUint64, Seq: math.MaxUint64}.AppendSub(nil), 0)
+	}
 	if m.Type == event.TypeNone || r.preview == 0 {
 		return out, nil
 	}
 	left := r.preview
-	err = r.snap.Elements(key, &m, store.Range{}, func(sub []byte, e *store.Element) bool {
+	err = r.snap.Elements(key, &m, in, func(sub []byte, e *store.Element) bool {
 		for _, word := range words(m.Type, sub, e) {
 			word = Clip(word, left)
 			left -= len(word) + 1

@@ -144,6 +144,8 @@ func (c *content) text(rec *conflict.Record) string {
 func sideText(s *conflict.Side, rec *conflict.Record) string {
 	c := contentOf(s)
 	switch {
+	case s.Exists && s.Type == event.TypeStream && rec.Register == conflict.RegisterKey:
+		return "a stream"
 	case s.Exists && s.Count > 0 && rec.Register == conflict.RegisterKey:
 		return fmt.Sprintf("a %s of %d", s.Type, s.Count)
 	case len(s.Digest) > 0:

@@ -124,6 +124,8 @@ func summary(s *conflict.Side, rec *conflict.Record) string {
 		return moment(s.ExpireAt)
 	case !s.Exists:
 		return "absent"
+	case s.Type == event.TypeStream: // a record counts its rows, not its entries
+		return "stream"
 	case s.Count > 0:
 		return fmt.Sprintf("%s of %d", s.Type, s.Count)
 	case len(s.Digest) > 0:

@@ -158,6 +158,10 @@ func (x *indexer) elements(t backupfmt.Type, all []backupfmt.Element) {
 		e := &all[i]
 		if t == backupfmt.Stream {
 			x.hash.Field(e.Name, e.Value, 0)
+			if id, _ := event.ParseSub(e.Name); id == (event.StreamID{}) { // the anchor, or a consumer group's row
+				x.state.Count--
+				continue
+			}
 			name, texts := event.StreamRow(e.Name, e.Value)
 			for _, word := range append([][]byte{name}, texts...) {
 				x.show(word)

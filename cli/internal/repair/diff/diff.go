@@ -45,6 +45,8 @@ type Options struct {
 	// Content compares only contents and expiries. Otherwise versions and deletions count too, unless
 	// a side isn't a running cluster.
 	Content bool
+	// Expired also compares the keys that have expired and are still stored.
+	Expired bool
 	// Keys is how many keys of each partition are compared at once (by the number of partitions).
 	Keys uint32
 	// Patience is how long changes may stand still on their way before they count as missing (12 s).
@@ -197,7 +199,9 @@ func (r *run) first(ctx context.Context) ([]byte, error) {
 // settled calls f until no watermark has passed the one that f compares with.
 func (r *run) settled(f func() error) error {
 	for {
-		r.scope.Wall = time.Now().Add(margin).UnixMilli()
+		if !r.Expired {
+			r.scope.Wall = time.Now().Add(margin).UnixMilli()
+		}
 		err := f()
 		passed, ok := errors.AsType[*contents.WatermarkError](err)
 		if !ok {

@@ -1,8 +1,10 @@
 package diff
 
 import (
+	"bytes"
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,15 +17,19 @@ import (
 // Contents describes what two clusters, a and b, have of the key. Values are quoted, so it is always
 // one line.
 func (d *Difference) Contents(a, b string) string {
-	line := fmt.Sprintf("%s: %s  %s: %s", a, describe(&d.A), b, describe(&d.B))
+	line := fmt.Sprintf("%s: %s  %s: %s", a, Describe(&d.A), b, Describe(&d.B))
+	if d.A.Type == event.TypeStream && d.B.Type == event.TypeStream && d.A.Count == d.B.Count &&
+		slices.EqualFunc(d.A.Preview, d.B.Preview, bytes.Equal) {
+		line += "  later entries or consumer groups may differ"
+	}
 	if d.Conflict != "" {
 		line += "  " + d.Conflict
 	}
 	return line
 }
 
-// describe describes one side's state in a few words.
-func describe(s *contents.State) string {
+// Describe describes one side's state in a few words.
+func Describe(s *contents.State) string {
 	text := "absent"
 	switch {
 	case s.Type.OneValue():
@@ -70,7 +76,10 @@ func elements(s *contents.State) string {
 	if s.Type == event.TypeHash || s.Type == event.TypeZSet {
 		per = 2
 	}
-	if uint64(len(words)/per) < s.Count {
+	if s.Type == event.TypeStream { // an id, and at least one field with its value
+		per = 3
+	}
+	if uint64(len(words)/per) < s.Count || len(s.Preview) > shown {
 		words = append(words, "…")
 	}
 	return "(" + strings.Join(words, " ") + ")"
