@@ -28,7 +28,7 @@ func (r *Receiver) ConfirmPeer(ctx context.Context, cluster string, time int64) 
 	err = r.core.Run(ctx, r.task(Reads, peerRowKey(cluster), func() (Ending, error) {
 		at, known, err := r.peerAt(cluster)
 		registered = known && r.replicates
-		if err != nil || !registered || at.Confirmed >= time && !r.atRest() {
+		if err != nil || !registered || at.Confirmed >= time && !r.atRest(time == 0) {
 			return Unchanged, err
 		}
 		return r.confirmPeer(cluster, max(time, at.Confirmed)), nil
@@ -46,11 +46,19 @@ func (r *Receiver) ConfirmPeer(ctx context.Context, cluster string, time int64) 
 }
 
 // restsAfter is how far the partition's clock may fall behind before an entry is written just to
-// advance it.
-const restsAfter = 30 * time.Second
+// advance it. opensAfter holds for a link that opens. After a growth, its target may wait for a
+// time that only a sibling of this partition has reached, and count writes as missing until then.
+const (
+	restsAfter = 30 * time.Second
+	opensAfter = 50 * time.Millisecond
+)
 
-func (r *Receiver) atRest() bool {
-	return r.core.Idle() && r.opts.Clock().UnixNano()-r.core.Store().State().Clock > int64(restsAfter)
+func (r *Receiver) atRest(opens bool) bool {
+	most := restsAfter
+	if opens {
+		most = opensAfter
+	}
+	return r.core.Idle() && r.opts.Clock().UnixNano()-r.core.Store().State().Clock > int64(most)
 }
 
 // registerPeer registers a new peer. It is a barrier, because that may be the first one.

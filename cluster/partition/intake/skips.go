@@ -48,7 +48,7 @@ func (c *rangeCall) otherWay(at *store.Sender, s *Slice, m *event.Mutation) bool
 		if direct.at.Reached.Compare(store.MutationPosition{Position: m.Origin.Position, Done: store.AllDone}) >= 0 {
 			return true
 		}
-		skip.Time = max(skip.Time, s.Event.Time) // the relay's clock was past the snapshot's
+		skip.Time = c.syncedUntil(direct, s, m)
 	}
 	if direct.at.Gap.Has(skip.Time) {
 		return false // the origin lost it when it was rebuilt
@@ -57,6 +57,21 @@ func (c *rangeCall) otherWay(at *store.Sender, s *Slice, m *event.Mutation) bool
 		c.skips = addSkip(c.skips, skip)
 	}
 	return true
+}
+
+// syncedUntil returns the time up to which the origin's changes must arrive, so that a row of its full sync to a relay
+// is here. That is the row's own time if the origin made all that is new in it. Otherwise only the relay's clock is
+// known to be past the snapshot's, and a failover before the origin's next heartbeat counts the row as missing.
+func (c *rangeCall) syncedUntil(direct *knownSender, s *Slice, m *event.Mutation) (until int64) {
+	for _, v := range [...]event.Version{m.Version, m.KeyVersion, m.Floor, m.ExpiryVersion} {
+		switch {
+		case v.Cluster == m.Origin.Cluster && !direct.at.Gap.Has(v.Time):
+			until = max(until, v.Time)
+		case v.Cluster != 0 && !c.r.cameBefore(store.SenderID{}, m.Key, v):
+			return max(m.Version.Time, s.Event.Time)
+		}
+	}
+	return until
 }
 
 // addSkip merges a skip into a list that has at most one for each sender.
