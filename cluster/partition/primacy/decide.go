@@ -271,7 +271,7 @@ func (d *decision) yield() {
 		return
 	}
 	if d.State == Leaving {
-		d.Switch = nil
+		d.giveUpSwitch()
 	}
 	d.State, d.Heard = Standby, other
 }
