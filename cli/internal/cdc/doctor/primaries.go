@@ -119,6 +119,9 @@ func noted(ctx context.Context, c *client.Cluster, namespace, id string, own *pr
 	if err != nil || p == nil || p.Open && own.Sole && time.Unix(0, origins[i].Time).UnixMilli() < own.Generation {
 		return nil
 	}
+	if own.Heard.Cluster == id && own.Heard.Generation > p.Number { // the note is older than the last switch
+		return nil
+	}
 	role := nodeapi.Role{SyncerWriteOnly: !p.Open, Generation: p.Number, Sole: p.Sole}
 	return &primacy.Side{Cluster: id, Record: role.Unrecorded(), Partitions: []primacy.Part{{Closed: !p.Open}}}
 }
