@@ -7,6 +7,7 @@ import (
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/base/s3"
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -82,6 +83,6 @@ func (j *job) inspectLatest(target lineage) error {
 		return nil
 	}
 	return failure.New(failure.Of(err).Code,
-		fmt.Sprintf("to restore the end of the archive of %s anyway, use --data %s", m.Cluster, j.chosen),
+		fmt.Sprintf("to restore the end of the archive of %s anyway, use --data %s", m.Cluster, shell.Word(j.chosen)),
 		"--to latest may not be the latest state, so nothing was written: %w", err)
 }

@@ -56,6 +56,7 @@ func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 		if c.Name != "switchover" { // it limits only the time without writes
 			c.Action = bounded(c.Action)
 		}
+		c.Action = advising(c.Action)
 	})
 	return app
 }

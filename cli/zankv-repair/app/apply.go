@@ -144,8 +144,8 @@ func (a *applying) carryOut(further []int) error {
 		err = feeds.JSONLine(c.App.Writer,
 			map[string]any{"written": r.Written, "equal": r.Equal, "left": r.Left, "undo": path})
 	} else {
-		_, err = fmt.Fprintf(c.App.Writer, "%s written, %d were equal already, %d left alone; to undo it: "+
-			"zankv-repair apply %s\n", term.Count(r.Written, "key"), r.Equal, r.Left, path)
+		_, err = fmt.Fprintf(c.App.Writer, "%s written, %d were equal already, %d left alone; to undo it: %s\n",
+			term.Count(r.Written, "key"), r.Equal, r.Left, applyLine(c, path))
 	}
 	if err == nil && r.Left > 0 {
 		err = failure.New(failure.Conflict, leftAdvice, "%s left", term.Count(r.Left, "key"))

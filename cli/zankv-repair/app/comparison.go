@@ -193,7 +193,7 @@ func (m *comparison) sumUp() error {
 	}
 	m.say("%s", term.Count(differences, "difference"))
 	if m.plan != nil {
-		m.say("review %s, and apply it: zankv-repair apply %[1]s", m.c.String("plan"))
+		m.say("review %s, and apply it: %s", m.c.String("plan"), applyLine(m.c, m.c.String("plan")))
 	}
 	return &failure.Failure{Code: failure.Differ} // everything is printed
 }

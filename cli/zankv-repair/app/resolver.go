@@ -204,7 +204,7 @@ func withUndo(c *cli.Context, into plan.Party, other string, write func(*apply.U
 	switch {
 	case undo.Empty():
 	case !c.Bool("json"):
-		fmt.Fprintf(c.App.ErrWriter, "to undo it: zankv-repair apply %s\n", undo.Path())
+		fmt.Fprintf(c.App.ErrWriter, "to undo it: %s\n", applyLine(c, undo.Path()))
 	case err != nil:
 		err = fmt.Errorf("%w (the undo file is %s)", err, undo.Path())
 	}

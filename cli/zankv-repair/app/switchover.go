@@ -53,7 +53,8 @@ func switchoverCommand() *cli.Command {
 The step check also names the users, settings, changefeeds and __cdc__ groups that --to lacks. --changefeeds adds
 two steps:
    drain        after verify: pause the Kafka changefeeds of --from when they have delivered its last change
-   take-over    after open: create them in --to, and remove them in --from
+   take-over    after open: create them in --to, wait until they have opened their topics, and \
+                remove them in --from
 
 From stop-writes to open, clients can write to neither cluster. If a step fails, or you press Ctrl-C, the
 command lets them write to --from again. If its machine dies in between, run the same command on any machine: it
@@ -202,7 +203,14 @@ func switchOptions(c *cli.Context) (o switchover.Options, err error) {
 	}
 	o = switchover.Options{File: c.String("state"), DryRun: c.Bool("dry-run"), Force: c.Bool("force")}
 	o.Changefeeds = c.Bool("changefeeds")
-	o.Say = (&switchover.Printer{Out: c.App.Writer, Progress: c.App.ErrWriter, JSON: c.Bool("json")}).Say
+	printer := &switchover.Printer{Out: c.App.Writer, Progress: c.App.ErrWriter, JSON: c.Bool("json")}
+	commands := withAccess(c)
+	o.Commands, o.Say = commands, func(l switchover.Line) {
+		if l.State != switchover.Detail { // that shows users' data
+			l.Message = commands(l.Message)
+		}
+		printer.Say(l)
+	}
 	if o.Namespaces, err = namespaces(c); err != nil {
 		return o, err
 	}

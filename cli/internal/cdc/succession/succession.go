@@ -90,6 +90,12 @@ func AdoptLayout(spec *changefeed.Spec, noted map[string]*profile.Profile) {
 	}
 }
 
+// HasSuccessor reports whether another cluster has taken the stream over.
+func (m *Move) HasSuccessor(in *profile.Profile) bool {
+	there := in.Changefeed(m.Spec.ID)
+	return there != nil && m.sharesStream(there, in.Cluster) && there.Turn() > m.Spec.Turn()
+}
+
 func (m *Move) sharesStream(other *changefeed.Spec, cluster string) bool {
 	return other.Founder(cluster) == m.Spec.Founder(m.From) && other.Namespace == m.Spec.Namespace
 }
@@ -131,22 +137,24 @@ func (m *Move) Successor(opened map[string][]string) changefeed.Spec {
 }
 
 // TakeOver defines the successor in a cluster. It replaces a changefeed that had an earlier turn of the stream.
-func (m *Move) TakeOver(ctx context.Context, to *admin.Client, cluster string, opened map[string][]string) error {
+// existed says that the successor was there already.
+func (m *Move) TakeOver(ctx context.Context, to *admin.Client, cluster string, opened map[string][]string,
+) (existed bool, err error) {
 	switch there, err := to.Get(ctx, m.Spec.ID); {
 	case isMissing(err):
 	case err != nil:
-		return err
+		return false, err
 	case !m.sharesStream(&there.Spec, cluster):
-		return fmt.Errorf("%s has another changefeed %s: remove it", cluster, m.Spec.ID)
+		return false, fmt.Errorf("%s has another changefeed %s: remove it", cluster, m.Spec.ID)
 	case there.Spec.Turn() > m.Spec.Turn():
-		return nil
+		return true, nil
 	default:
 		if err := remove(ctx, to, m.Spec.ID); err != nil {
-			return err
+			return false, err
 		}
 	}
-	_, err := to.Create(ctx, m.Successor(opened))
-	return err
+	_, err = to.Create(ctx, m.Successor(opened))
+	return false, err
 }
 
 // Retire removes the changefeed from its cluster, so that it holds no log there. It leaves one that a later

@@ -4,6 +4,9 @@ import (
 	"context"
 	"slices"
 
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/client"
@@ -90,4 +93,19 @@ func Described(c *client.Cluster, top *replaypb.TopologyResponse, side *primacy.
 		Side: side, Nodes: c.String(), HTTP: client.HTTPAddress(top), Neighbours: Neighbours(places),
 		Targets: Peers(places),
 	}
+}
+
+// Register makes a database of From keep tombstones for To, as the link does when it begins.
+func (l Link) Register(ctx context.Context, name string, partitions uint32) error {
+	var group errgroup.Group
+	for n := range partitions {
+		req := &replaypb.ConfirmRequest{Namespace: name, Partition: n, Peer: l.To.ID}
+		group.Go(func() error {
+			return l.From.AtLeader(ctx, name, n, func(conn *grpc.ClientConn) error {
+				_, err := replaypb.NewReplayClient(conn).Confirm(ctx, req)
+				return err
+			})
+		})
+	}
+	return client.Wrong("namespace "+name, group.Wait())
 }

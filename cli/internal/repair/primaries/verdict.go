@@ -185,6 +185,9 @@ func (n *namespace) siblings(a *Cluster) (names string, committed bool) {
 }
 
 func failover(to, from *Cluster, names string) string {
+	if to.Switch != nil && len(to.Switch.Feeds) > 0 {
+		names += " --changefeeds"
+	}
 	return fmt.Sprintf("zankv-repair failover --to %s --from %s --from-nodes %s --namespace %s",
 		to.Nodes, from.Cluster, from.Nodes, names)
 }

@@ -38,7 +38,7 @@ func TestReport(t *testing.T) {
 		t.Errorf("least %d, incomplete %v", least, report.Incomplete)
 	}
 	path := filepath.Join(t.TempDir(), "report")
-	if err := report.Write(path); err != nil {
+	if err := report.Write(path, nil); err != nil {
 		t.Fatal(err)
 	}
 	b, err := os.ReadFile(path + ".json")

@@ -17,14 +17,18 @@ import (
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
-// Write writes path.json and path.txt.
-func (report *Report) Write(path string) error {
+// Write writes path.json and path.txt. commands completes the commands in the text, and may be nil.
+func (report *Report) Write(path string, commands func(string) string) error {
+	text := report.text()
+	if commands != nil {
+		text = commands(text)
+	}
 	b, err := json.MarshalIndent(report, "", "  ")
 	if err != nil {
 		return err
 	}
 	return errors.Join(durable.ReplacePrivate(path+".json", ".next", durable.Content(append(b, '\n'))),
-		durable.ReplacePrivate(path+".txt", ".next", durable.Content([]byte(report.text()))))
+		durable.ReplacePrivate(path+".txt", ".next", durable.Content([]byte(text))))
 }
 
 func (report *Report) text() string {

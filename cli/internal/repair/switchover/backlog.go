@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -152,7 +153,7 @@ func (b *backlog) drain(ctx context.Context, t *report.Topic) error {
 		}
 		if time.Since(moved) > drainStall {
 			return b.refuseUnlessForced(failure.New(failure.Refused, fmt.Sprintf("start or resume the consumer: "+
-				"zankv-cdc sync --source '%s' --target %s; --force opens %s anyway", t.URI, b.To, to),
+				"zankv-cdc sync --source %s --target %s; --force opens %s anyway", shell.Word(t.URI), b.To, to),
 				"%s", t.Lacking(to)))
 		}
 		if !told {

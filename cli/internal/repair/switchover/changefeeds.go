@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/cdc/succession"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/links"
 	"github.com/zankv/zankv/cli/internal/repair/primaries"
 	"github.com/zankv/zankv/cluster/partition/primacy"
 )
@@ -174,11 +176,29 @@ func resumeFeeds(ctx context.Context, roles cluster, c *client.Cluster, namespac
 	if err != nil {
 		return err
 	}
-	current := unchanged(roles, namespace, side)
-	return eachMove(moves, c, func(m *succession.Move,
-		from *admin.Client) error {
-		return m.Resume(ctx, from, current)
-	})
+	return resume(ctx, c, moves, unchanged(roles, namespace, side))
+}
+
+func resume(ctx context.Context, c *client.Cluster, moves []succession.Move, current succession.Check) error {
+	return eachMove(moves, c, func(m *succession.Move, from *admin.Client) error { return m.Resume(ctx, from, current) })
+}
+
+// ResumeUnmoved resumes the changefeeds that a switch has paused in From, if To has no successor for them. side is
+// From's record.
+func ResumeUnmoved(ctx context.Context, l links.Link, namespace string, side *primacy.Side) (ids []string, err error) {
+	moves, err := movesOf(ctx, l.From.Cluster, namespace, side)
+	if err != nil || len(moves) == 0 {
+		return nil, err
+	}
+	there, err := l.To.Profile(namespace).Profile(ctx)
+	if err != nil {
+		return nil, client.Wrong("the changefeeds of "+namespace, err)
+	}
+	moves = slices.DeleteFunc(moves, func(m succession.Move) bool { return m.Spec.Paused || m.HasSuccessor(there) })
+	for _, m := range moves {
+		ids = append(ids, m.Spec.ID)
+	}
+	return ids, resume(ctx, l.From.Cluster, moves, unchanged(l.From.Cluster, namespace, side))
 }
 
 // takeOver continues the changefeeds in To, and removes them in From.
@@ -192,6 +212,9 @@ func (p *planned) takeOver(ctx context.Context) (string, error) {
 		}
 		if len(moves) > 0 { // a run that was held up must not bring them back after a later switch
 			if err := together(ctx, unchanged(r.from, name, r.a[name]), unchanged(r.to, name, r.b[name])); err != nil {
+				return "", err
+			}
+			if moves, err = p.leaveOutgrown(ctx, name, moves); err != nil {
 				return "", err
 			}
 		}
@@ -212,13 +235,45 @@ func (p *planned) takeOver(ctx context.Context) (string, error) {
 	})
 }
 
-// takeOver defines the successors of some changefeeds in To. opened has the positions at which it was opened.
+// leaveOutgrown returns the moves that are still possible. If a cluster has grown since the check, the changefeeds go
+// on in From, as they do if the check finds that.
+func (p *planned) leaveOutgrown(ctx context.Context, name string, moves []succession.Move) ([]succession.Move, error) {
+	from, err := p.From.Profile(name).Profile(ctx)
+	to, unread := p.To.Profile(name).Profile(ctx)
+	if err = cmp.Or(err, unread); err != nil || from.SamePartitions(to) {
+		return moves, client.Wrong("the changefeeds of "+name, err)
+	}
+	resumed, err := ResumeUnmoved(ctx, p.link, name, p.roles.a[name])
+	for _, id := range resumed {
+		p.warn("%s", succession.Stay{ID: id, Reason: succession.Unequal(from, to)})
+	}
+	return slices.DeleteFunc(moves, func(m succession.Move) bool { return !m.HasSuccessor(to) }), err
+}
+
+// takeOver defines the successors of some changefeeds in To, and waits until they write. opened has the positions at
+// which To was opened.
 func takeOver(ctx context.Context, r *run, moves []succession.Move, opened map[string][]string) (string, error) {
+	var earlier sync.Map
 	err := eachMove(moves, r.To, func(m *succession.Move, to *admin.Client) error {
-		return m.TakeOver(ctx, to, r.link.To.ID, opened)
+		existed, err := m.TakeOver(ctx, to, r.link.To.ID, opened)
+		if err != nil {
+			return err
+		}
+		earlier.Store(m.Spec.ID, existed)
+		why, err := m.AwaitStart(ctx, to)
+		if err != nil || why == "" {
+			return err
+		}
+		return failure.New(failure.Unavailable,
+			fmt.Sprintf("see zankv-cdc changefeed query --nodes %s -c %s", r.To, m.Spec.ID),
+			"%s doesn't continue its topic: %s", r.link.To.ID, why)
 	})
-	var all []string
+	var all, said []string
 	for _, m := range moves {
+		if existed, _ := earlier.Load(m.Spec.ID); existed == true {
+			said = append(said, "an earlier run has moved "+m.Spec.ID)
+			continue
+		}
 		how := "with a snapshot"
 		switch {
 		case m.Spec.Paused:
@@ -228,8 +283,8 @@ func takeOver(ctx context.Context, r *run, moves []succession.Move, opened map[s
 		}
 		all = append(all, fmt.Sprintf("%s (%s)", m.Spec.ID, how))
 	}
-	if len(all) == 0 {
-		return "there is none", err
+	if len(all) > 0 {
+		said = slices.Insert(said, 0, r.link.To.ID+" continues "+strings.Join(all, ", "))
 	}
-	return r.link.To.ID + " continues " + strings.Join(all, ", "), err
+	return cmp.Or(strings.Join(said, "; "), "there is none"), err
 }

@@ -138,8 +138,8 @@ func (f *failover) checkDead(ctx context.Context) (err error) {
 	case f.facts.Answering == nil:
 	case !f.facts.Leaderless:
 		err = f.refuseUnlessForced(failure.New(failure.Refused, fmt.Sprintf("use a planned switchover: zankv-repair "+
-			"switchover --from %s --to %s. --force closes %s and opens %s anyway, without waiting for the last writes",
-			f.From, f.To, from, to), "cluster %s answers", from))
+			"switchover --from %s --to %s%s. --force closes %s and opens %s anyway, without waiting for the last writes",
+			f.From, f.To, f.flags(), from, to), "cluster %s answers", from))
 	case f.from.some(leads):
 		err = f.refuseUnlessForced(failure.New(failure.Refused, fmt.Sprintf("a switchover needs all leaders, so bring "+
 			"the nodes back. --force closes the remaining partitions and opens %s anyway", to),

@@ -62,7 +62,13 @@ func (f *failover) allSteps() []step {
 	}
 	if f.Changefeeds {
 		steps = append(steps, takeOverStep(f.run, func(ctx context.Context) (string, error) {
-			return takeOver(ctx, f.run, f.journal.Application.Moves, f.journal.Opened)
+			said, err := takeOver(ctx, f.run, f.journal.Application.Moves, f.journal.Opened)
+			if err == nil || ctx.Err() != nil {
+				return said, err
+			}
+			lacking := failure.Of(err)
+			lacking.Code = failure.Missing
+			return "", lacking
 		}))
 	}
 	return steps
@@ -80,7 +86,7 @@ func (f *failover) report(ctx context.Context) (r *report.Report, err error) {
 			return nil, err
 		}
 		if r.Opened = f.journal.Opened; !f.DryRun {
-			if err := r.Write(f.reportFile()); err != nil {
+			if err := r.Write(f.reportFile(), f.Commands); err != nil {
 				return nil, fmt.Errorf("the report: %w", err)
 			}
 		}
@@ -216,16 +222,21 @@ func (f *failover) stopped(err error) error {
 // aftermath returns the final message of an unplanned switch.
 func (f *failover) aftermath() string {
 	dead, from, to := f.link.From.ID, report.NodesOf(f.link.From.ID, strings.Join(f.journal.From.Nodes, ",")), f.To
-	others := ""
+	others, namespace := "", ""
+	if names := f.to.names(); len(names) > 1 {
+		namespace = " --namespace NAME"
+	} else if len(names) == 1 && names[0] != "default" {
+		namespace = " --namespace " + names[0]
+	}
 	if len(f.journal.Others) > 0 {
 		others = fmt.Sprintf(". %s may have other last writes of %s: zankv-repair status --clusters %s "+
 			"shows that, with the remedy", strings.Join(f.journal.Others, ", "), dead, to)
 	}
 	return fmt.Sprintf("clients can write to %s: point them there. When %s is back, run zankv-repair failback "+
-		"--from %[5]s --to %[4]s, or follow the steps in %[3]s.txt. These list the unreplicated writes "+
-		"of %[2]s, and the keys that still differ: zankv-repair loss --nodes %[4]s --survivor %[5]s, and "+
-		"zankv-repair diff --a %[4]s --b %[5]s",
-		f.link.To.ID, dead, f.journal.Report, from, to) + others
+		"--from %[5]s --to %[4]s%[6]s, or follow the steps in %[3]s.txt. These list the unreplicated writes "+
+		"of %[2]s, and the keys that still differ: zankv-repair loss --nodes %[4]s --survivor %[5]s%[7]s, and "+
+		"zankv-repair diff --a %[4]s --b %[5]s%[7]s",
+		f.link.To.ID, dead, f.journal.Report, from, to, f.flags(), namespace) + others
 }
 
 // missing returns the error of a failover whose survivor is known to lack data, or nil.

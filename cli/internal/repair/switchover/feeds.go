@@ -19,6 +19,9 @@ type carriers struct {
 	// forward are the direct changefeeds from From to To, and topic is that of a link through Kafka.
 	forward []admin.Status
 	topic   string
+	// pulse watches that way, and flows says that it was seen to work.
+	pulse *links.Pulse
+	flows bool
 	// relayed are the third clusters whose changes get to To only through From.
 	relayed []string
 	// flowsBack names the changefeeds that carry changes from To to From, once they do.
@@ -31,6 +34,8 @@ type carriers struct {
 // neither cluster removes expired keys and tombstones.
 func (c *carriers) keepFeeds(context.Context) (string, error) {
 	switch {
+	case !c.flows && (len(c.relayed)+len(c.forward) > 0 || c.topic != ""):
+		return "left as it is: this run hasn't seen it deliver", nil
 	case len(c.relayed) > 0:
 		return "left running: it relays the changes of " + strings.Join(c.relayed, ", "), nil
 	case len(c.forward) > 0:
@@ -59,7 +64,14 @@ func (c *carriers) carried(ctx context.Context) error {
 		}
 		c.forward = all
 		problem, err := c.unmoved(ctx)
-		if problem == nil || err != nil {
+		if err != nil {
+			return err
+		}
+		if c.pulse, c.flows = nil, false; problem == nil {
+			if len(c.forward) > 0 || c.topic != "" {
+				c.pulse = &links.Pulse{Link: c.link}
+				_, err = c.pulse.Silent(ctx, c.journal.Namespaces)
+			}
 			return err
 		}
 		if time.Since(began) > settle { // a process may just be taking over
@@ -69,6 +81,32 @@ func (c *carriers) carried(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+const awaitsPulse = "waiting for a sign of life from the link of %s; an idle one sends it every 10 s"
+
+// awaitForward waits until the links that carried has found were seen to deliver.
+func (c *carriers) awaitForward(ctx context.Context) error {
+	for began, told := time.Now(), false; c.pulse != nil; {
+		silent, err := c.pulse.Silent(ctx, c.journal.Namespaces)
+		if c.flows = len(silent) == 0; c.flows || err != nil {
+			return err
+		}
+		if !told && time.Since(began) > settle {
+			told = true
+			c.progress(awaitsPulse, c.link.From.ID)
+		}
+		if time.Since(began) > links.PulseWithin {
+			return c.refuseUnlessForced(failure.New(failure.Refused,
+				"check that its syncer runs and reaches both clusters: zankv-cdc doctor --nodes "+c.From.String(),
+				"the link of %s from %s to %s has delivered nothing for %s", strings.Join(silent, ", "), c.link.From.ID,
+				c.link.To.ID, links.PulseWithin))
+		}
+		if err := wait.For(ctx, slowPoll); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // unmoved returns why changes don't go to To although there are links for it, or nil.

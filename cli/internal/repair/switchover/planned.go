@@ -72,7 +72,8 @@ func Abort(ctx context.Context, o Options) error {
 	}
 	switch kept := p.journal.kept; {
 	case err != nil && r.b.all((*primacy.Side).Open) && r.a.all(isStandby):
-		return advise(explain(err), "To switch back: zankv-repair switchover --from %s --to %s", p.To, p.From)
+		return advise(explain(err), "To switch back: zankv-repair switchover --from %s --to %s%s", p.To, p.From,
+			p.flags())
 	case err != nil:
 		return p.recoveryAdvice(explain(err))
 	case undone:
@@ -104,7 +105,8 @@ func openPlanned(ctx context.Context, o Options, abort bool) (*planned, error) {
 	r := &run{Options: o, current: stepCheck}
 	r.link = links.Link{From: links.End{Cluster: o.From, ID: from.Cluster}, To: links.End{Cluster: o.To}}
 	p := &planned{run: r, carriers: &carriers{run: r}, comparison: newComparison(r), roles: &roles{
-		from: o.From, to: o.To, names: links.Homes(from, names), feeds: map[string][]primacy.Feed{},
+		flags: o.flags(),
+		from:  o.From, to: o.To, names: links.Homes(from, names), feeds: map[string][]primacy.Feed{},
 		intent: primaries.Intent{Abort: abort, Force: o.Force, Switch: rand.Text(), Nodes: o.To.Nodes()},
 	}}
 	if err := p.identify(ctx); err != nil {

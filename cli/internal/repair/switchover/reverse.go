@@ -42,7 +42,12 @@ func (c *carriers) startReverse(ctx context.Context) (string, error) {
 	}
 	defer service.Close()
 	told := time.Now().Add(tell - 10*tell) // a syncer needs a moment to begin
-	for {
+	pulse := links.Pulse{Link: c.link.Reverse()}
+	for began := time.Now(); ; {
+		silent, err := pulse.Silent(ctx, c.journal.Namespaces)
+		if err != nil {
+			return "", err
+		}
 		all, err := c.link.Reverse().Feeds(ctx, c.journal.Namespaces)
 		if err != nil {
 			return "", err
@@ -54,6 +59,17 @@ func (c *carriers) startReverse(ctx context.Context) (string, error) {
 		switch {
 		case err != nil:
 			return "", err
+		case len(idle) == 0 && len(silent) > 0 && time.Since(began) < links.PulseWithin:
+			if time.Since(told) >= 10*tell+settle {
+				told = time.Now()
+				c.progress(awaitsPulse, c.link.To.ID)
+			}
+			if err := wait.For(ctx, slowPoll); err != nil {
+				return "", fmt.Errorf("nothing of %s has arrived in %s yet: %w", c.link.To.ID, c.link.From.ID, err)
+			}
+			continue
+		case len(idle) == 0 && len(silent) > 0:
+			idle = []string{"namespace " + strings.Join(silent, ", ") + " that reaches " + c.link.From.ID}
 		case len(idle) == 0 && topic != "":
 			return "running: the link through Kafka topic " + topic, nil
 		case len(idle) == 0:
@@ -150,13 +166,10 @@ func (c *carriers) adopt(ctx context.Context) (string, error) {
 // If another run opened To meanwhile, that would skip its clients' writes. So it leaves a link alone that
 // works, and otherwise checks To's role after it has read the positions.
 func (c *carriers) adoptAll(ctx context.Context) error {
-	back := c.link.Reverse()
 	return c.withChecksums(func(from, to *equal.Cluster) error {
 		return inParallel(ctx, c.journal.Namespaces, func(ctx context.Context, ns string) error {
-			if state, _, err := back.State(ctx, []string{ns}); err == nil && state == links.Runs {
-				if _, err := back.Lag(ctx, ns); err == nil {
-					return nil
-				}
+			if c.linkedBack(ctx, ns) {
+				return nil
 			}
 			err := equal.AdoptPresent(ctx, to, from, ns, c.unopened)
 			if errors.Is(err, errOvertaken) {
@@ -167,17 +180,28 @@ func (c *carriers) adoptAll(ctx context.Context) error {
 	})
 }
 
+// linkedBack reports whether a link from To has an owner, and checkpoints in From.
+func (c *carriers) linkedBack(ctx context.Context, ns string) bool {
+	back := c.link.Reverse()
+	if state, _, err := back.State(ctx, []string{ns}); err != nil || state != links.Runs {
+		return false
+	}
+	_, err := back.Lag(ctx, ns)
+	return err == nil
+}
+
 // prepareReverse has changes go from To to From before clients are shut out, so that they needn't
 // wait for it.
 func (c *carriers) prepareReverse(ctx context.Context) error {
 	if c.NoReverse {
 		return nil
 	}
-	if c.Verify == VerifyFull {
+	if c.Verify != VerifyFull {
+		if err := c.adoptAll(ctx); err != nil {
+			return err
+		}
+	} else if slices.ContainsFunc(c.journal.Namespaces, func(ns string) bool { return !c.linkedBack(ctx, ns) }) {
 		return c.wayBack(ctx) // whether they are equal isn't known yet
-	}
-	if err := c.adoptAll(ctx); err != nil {
-		return err
 	}
 	if c.Timeout > 0 {
 		var cancel context.CancelFunc

@@ -32,6 +32,7 @@ var errOvertaken = errors.New("someone else has changed the roles meanwhile")
 
 // roles is a planned switch's view of both clusters. It sends the calls that primaries.Next derives from it.
 type roles struct {
+	flags    string // see Options.flags
 	link     links.Link
 	from, to cluster
 	names    []string // the namespaces, without their databases
@@ -103,8 +104,8 @@ func (r *roles) leaderless(name string) error {
 	side, action := r.b[name], "check that a majority of each one's nodes runs"
 	if !r.a[name].Agreed() || side.Agreed() {
 		side = r.a[name]
-		action += fmt.Sprintf(". If they stay down: zankv-repair failover --to %s --from-nodes %s", r.link.To,
-			r.link.From)
+		action += fmt.Sprintf(". If they stay down: zankv-repair failover --to %s --from-nodes %s%s", r.link.To,
+			r.link.From, r.flags)
 	}
 	var ids []string
 	for _, p := range side.Partitions {

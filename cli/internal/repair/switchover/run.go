@@ -28,6 +28,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/links"
@@ -106,8 +107,21 @@ type Options struct {
 	Timeout time.Duration
 	// Kafka has URIs that replace those of links with the same topic, for a failover.
 	Kafka []string
+	// Commands completes the commands in the report of a failover. It may be nil.
+	Commands func(text string) string
 	// Say is called with each Line, by one goroutine at a time.
 	Say func(Line)
+}
+
+// flags returns the options that another switch of the same data needs.
+func (o *Options) flags() (text string) {
+	if len(o.Namespaces) > 0 {
+		text = " --namespace " + shell.Word(strings.Join(o.Namespaces, ","))
+	}
+	if o.Changefeeds {
+		text += " --changefeeds"
+	}
+	return text
 }
 
 // step is one step of a switch.

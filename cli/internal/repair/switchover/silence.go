@@ -11,9 +11,8 @@ import (
 )
 
 const (
-	// quiet is how long a cluster must send nothing before it counts as dead. A running syncer
-	// moves a checkpoint every 10 seconds, or up to a heartbeat later.
-	quiet = 20 * time.Second
+	// quiet is how long a cluster must send nothing before it counts as dead.
+	quiet = links.PulseWithin
 	// quietUnreachable is the same time for a cluster whose nodes were called and didn't answer.
 	quietUnreachable = 2 * time.Second
 	// longDead is the silence after which a cluster counts as dead without being watched.

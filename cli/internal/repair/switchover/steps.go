@@ -1,6 +1,7 @@
 package switchover
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -79,9 +80,12 @@ func (p *planned) check(ctx context.Context) (found string, err error) {
 		}
 	}
 	if p.DryRun {
-		return found + same, p.carriers.wayBack(ctx)
+		return found + same, cmp.Or(p.carriers.awaitForward(ctx), p.carriers.wayBack(ctx))
 	}
 	if err := p.carriers.prepareReverse(ctx); err != nil {
+		return "", err
+	}
+	if err := p.carriers.awaitForward(ctx); err != nil {
 		return "", err
 	}
 	if err := j.save(); err != nil {

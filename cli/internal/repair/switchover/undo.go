@@ -88,8 +88,8 @@ func (p *planned) stopped(ctx context.Context, err error) error {
 	case failed != nil:
 		f.Message += ". Undoing it failed too: " + explain(failed).Message
 		return advise(f, "Clients may be unable to write. If %s is dead: zankv-repair failover --to %s "+
-			"--from-nodes %s. Otherwise this says what to run: zankv-repair status --clusters %[3]s,%[2]s",
-			p.link.From.ID, p.To, p.From)
+			"--from-nodes %s%s. Otherwise this says what to run: zankv-repair status --clusters %[3]s,%[2]s",
+			p.link.From.ID, p.To, p.From, p.flags())
 	case len(p.active) > 0 && len(r.due(r.names, primaries.Done)) == len(r.names): // by another run
 		p.journal.Steps = nil
 		return p.end(Finished, p.finalMessage())
