@@ -213,9 +213,10 @@ func TestReplayTwice(t *testing.T) {
 		!strings.HasSuffix(r.stdout, "sent the writes of 12 keys, and skipped those of 0\n") {
 		t.Fatalf("%+v", r)
 	}
-	if r := command(t, words); r.code != 0 ||
+	if r := command(t, words); r.code != 5 ||
 		!strings.Contains(r.stderr, `not checked: "popped"`) || strings.Contains(r.stderr, `"list"`) ||
-		!strings.HasSuffix(r.stdout, "of 0 keys, and skipped those of 0; dc-b already has those of 12\n") {
+		!strings.HasSuffix(r.stdout,
+			"of 0 keys, and skipped those of 0; dc-b already has those of 10; 2 lists couldn't be checked\n") {
 		t.Errorf("%+v", r)
 	}
 	do(t, w.B, "rpush later a")

@@ -17,20 +17,24 @@ func failbackCommand() *cli.Command {
 		Name:  "failback",
 		Usage: "after a failover, bring the old primary up to date and move clients back to it",
 		UsageText: "zankv-repair failback --from HOST:GRPC[,…] --to HOST:GRPC[,…] [--standby] [--contested ID] " +
-			"[--diverged ID|newest] [--namespace a,b] [--dir DIRECTORY] [--dry-run] [--json]",
+			"[--flushed ID] [--diverged ID|newest] [--export-only] [--namespace a,b] [--dir DIRECTORY] " +
+			"[--dry-run] [--json]",
 		Description: `--from is the cluster that clients write to, and --to the old primary. Clients keep writing until
 the switch. The command keeps no state: after a question, a failure or a kill, run it again on any machine.
    yield    close --to
    inspect  check its namespaces, its log, its users and settings, and third clusters
-   save     export its unsent writes. If there are any, pause its changefeeds to --from until the next step
+   save     export its unsent writes, and save the content of each key in --from that they change. Its \
+            changefeeds to --from pause until the next step
    link     resume the changefeeds in both directions, and wait until they have caught up. If no syncer runs, \
             print its command
    settle   compare all keys, and resolve those that differ
 Then come the steps of switchover, unless --standby is given.
 
 Where data would be given up, it shows both sides, and stops with exit code 3. An option answers each question:
-   --contested ID         --to wrote a key later than --from did. The content of cluster ID stays
+   --contested ID         an unsent write would undo what a client wrote in --from. The content of cluster ID stays
+   --flushed ID           an unsent flush or DELPREFIX would delete keys in --from. The content of cluster ID stays
    --diverged ID|newest   both changed a list, a stream or a score. The content of cluster ID stays, or the later one
+   --export-only          answers these three: all keys of --from stay as they are
    --rebuilt              --to has lost its log: go on without its unsent writes
    --discard-restored     --to was filled from a backup: delete its keys
    --namespace            one cluster lacks a namespace: name the others
@@ -55,7 +59,12 @@ Exit codes:
 			&cli.BoolFlag{Name: "standby", Usage: "stop when --to is a current standby"},
 			&cli.StringFlag{Name: "dir", DefaultText: "zankv-failback-ID-TIME",
 				Usage: "`DIRECTORY` for the unsent writes, the losing contents and plans"},
-			&cli.StringFlag{Name: "contested", Usage: "`ID` of the cluster whose content stays where --to wrote later"},
+			&cli.StringFlag{Name: "contested",
+				Usage: "`ID` of the cluster whose content stays where an unsent write would undo a client's"},
+			&cli.StringFlag{Name: "flushed",
+				Usage: "`ID` of the cluster whose content stays where --to has flushed keys"},
+			&cli.BoolFlag{Name: "export-only",
+				Usage: "keep all keys of --from as they are, and only export the unsent writes"},
 			&cli.StringFlag{Name: "diverged",
 				Usage: "`ID` of the cluster whose content stays where keys differ, or newest"},
 			&cli.BoolFlag{Name: "rebuilt", Usage: "go on although --to has lost its log"},
@@ -69,6 +78,7 @@ func runFailback(c *cli.Context) (err error) {
 	o := failback.Options{
 		Standby: c.Bool("standby"), Dir: c.String("dir"), Password: c.String("password"),
 		Contested: c.String("contested"), Diverged: c.String("diverged"),
+		Flushed: c.String("flushed"), ExportOnly: c.Bool("export-only"),
 		Rebuilt: c.Bool("rebuilt"), DiscardRestored: c.Bool("discard-restored"),
 	}
 	if o.Switch, err = switchOptions(c); err != nil {
@@ -116,7 +126,7 @@ func (p *failbackPrinter) say(l failback.Line) {
 		p.detail(l, "saved "+l.Message)
 	default:
 		p.shown[l.State]++
-		if n := p.shown[l.State]; n <= shownKeys || l.State == failback.Contested {
+		if n := p.shown[l.State]; n <= shownKeys || l.State == failback.Contested || l.State == failback.Superseded {
 			name := (&plan.Entry{Key: l.Key, Database: l.Database}).Name()
 			p.detail(l, fmt.Sprintf("%s in %s: %s  %s", l.State, l.Namespace, name, l.Message))
 		} else if n == shownKeys+1 {

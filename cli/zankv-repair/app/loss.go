@@ -50,7 +50,7 @@ Exit codes:
    2  invalid command line
    3  the log no longer has them
    4  the survivor never received anything from that cluster or its sources
-   5  a cluster didn't answer, or the file lacks a database`,
+   5  a cluster didn't answer, the file lacks a database, or --replay couldn't check a list`,
 		Flags: []cli.Flag{
 			clusterFlag("", "the cluster that was lost and is back, or of one that it fed"),
 			&cli.StringFlag{Name: "file", Usage: "`FILE` that export wrote, instead of --nodes"},
@@ -178,9 +178,13 @@ func showWrite(c *cli.Context, d *loss.Database, w *loss.Write) error {
 func showSummary(c *cli.Context, d *loss.Database, s loss.Summary) (err error) {
 	for _, k := range s.Keys() {
 		if c.Bool("json") {
-			err = feeds.JSONLine(c.App.Writer, named(k.Key, inDatabase(d.Number, map[string]any{
+			row := map[string]any{
 				"type": k.Type.String(), "writes": k.Writes, "covered": k.Covered, "first": k.First, "last": k.Last,
-			})))
+			}
+			if k.DeletedBy != "" {
+				row["deleted_by"] = k.DeletedBy
+			}
+			err = feeds.JSONLine(c.App.Writer, named(k.Key, inDatabase(d.Number, row)))
 		} else {
 			_, err = fmt.Fprintf(c.App.Writer, "%s  %s\n", (&plan.Entry{Key: k.Key, Database: d.Number}).Name(), k)
 		}
@@ -207,13 +211,14 @@ func replay(c *cli.Context, survivor string, all []*loss.Replay) (err error) {
 	if err := program.Confirm(c, "Send the missing writes of keys that nobody has written in "+survivor+" since?"); err != nil {
 		return err
 	}
-	var sent, present, left uint64
+	var sent, present, left, unchecked uint64
 	for _, r := range all {
 		r.Left = func(key []byte, why string) error {
 			left++
 			return showLeft(c, r.Database, key, why)
 		}
 		r.Unproven = func(key []byte) {
+			unchecked++
 			fmt.Fprintf(c.App.ErrWriter, "not checked: %q in %s: the list was replaced since. Unless an earlier replay "+
 				"did that, it may still have popped items\n", key, r.Database.Name)
 		}
@@ -228,6 +233,10 @@ func replay(c *cli.Context, survivor string, all []*loss.Replay) (err error) {
 		object["present"] = present
 		text += fmt.Sprintf("; %s already has those of %d", survivor, present)
 	}
+	if unchecked > 0 {
+		object["unchecked"] = unchecked
+		text += fmt.Sprintf("; %s couldn't be checked", term.Count(unchecked, "list"))
+	}
 	if c.Bool("json") {
 		err = feeds.JSONLine(c.App.Writer, object)
 	} else {
@@ -235,6 +244,9 @@ func replay(c *cli.Context, survivor string, all []*loss.Replay) (err error) {
 	}
 	if err == nil && left > 0 {
 		err = &failure.Failure{Code: failure.Differ}
+	} else if err == nil && unchecked > 0 {
+		err = failure.New(failure.Incomplete, "look at them with LRANGE", "%s couldn't be checked",
+			term.Count(unchecked, "list"))
 	}
 	return err
 }

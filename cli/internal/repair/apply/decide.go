@@ -104,7 +104,8 @@ func put(o *Outcome, old Content) *Change {
 	case sum == wanted.sum():
 		o.Equal = true
 	case o.Entry.Sum == unknownSum:
-		o.Left = "the write that it undoes was interrupted; to replace the present content, edit the line to if=" + sum
+		o.Left = "the write that it undoes was interrupted, or merged by a link; " +
+			"to replace the present content, edit the line to if=" + sum
 	case sum != o.Entry.Sum:
 		o.Left = ErrChanged.Error()
 	default:

@@ -220,9 +220,10 @@ func (u *Undo) save(changes []*Change) error {
 	return nil
 }
 
-// SaveSide saves one cluster's content of some keys, which a link may replace with the other one's. It returns
-// the keys that are too large for that.
-func (u *Undo) SaveSide(ctx context.Context, s *Sides, side int, keys [][]byte) (tooLarge [][]byte, err error) {
+// SaveSide saves one cluster's content of some keys, which a link may replace with the other one's. merged
+// says that the link mixes both, so that the result isn't known. It returns the keys that are too large.
+func (u *Undo) SaveSide(ctx context.Context, s *Sides, side int, keys [][]byte, merged bool,
+) (tooLarge [][]byte, err error) {
 	err = Batches(ctx, keys, s.Redis[:], func(from, to int) error {
 		now, err := s.look(ctx, keys[from:to])
 		if err != nil {
@@ -232,6 +233,8 @@ func (u *Undo) SaveSide(ctx context.Context, s *Sides, side int, keys [][]byte) 
 		for i, key := range keys[from:to] {
 			if has := &now[i].has; has[side].TooLarge {
 				tooLarge = append(tooLarge, key)
+			} else if merged {
+				changes = append(changes, &Change{Key: key, Lost: &has[side], keeps: true})
 			} else {
 				changes = append(changes, &Change{Key: key, Lost: &has[side], whole: &has[1-side], keeps: true})
 			}

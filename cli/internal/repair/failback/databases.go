@@ -12,6 +12,8 @@ import (
 	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
+	"github.com/zankv/zankv/cli/internal/repair/links"
+	"github.com/zankv/zankv/cli/internal/repair/loss"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
 )
 
@@ -24,30 +26,62 @@ type database struct {
 	apply.Sides
 }
 
-// eachDatabase calls do for each database of a namespace that both clusters have.
-func (r *run) eachDatabase(ctx context.Context, name string, do func(*database) error) error {
+// openDatabases returns the databases of a namespace that both clusters have. With create, B gets those that it lacks.
+// The caller closes them, also after an error.
+func (r *run) openDatabases(ctx context.Context, name string, create bool) (all []*database, err error) {
 	top, err := r.a.Topology(ctx, name)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, one := range clusterclient.Databases(top, name) {
 		a, b, err := r.link.Contents(ctx, one.Name)
 		if err != nil && one.Number != 0 && failure.Of(err).Code == failure.NotFound {
-			continue
+			if !create {
+				continue
+			}
+			if b, err = loss.Create(ctx, r.b.Cluster, one, r.Password); err == nil {
+				a, err = contents.Open(ctx, r.a.Cluster, one.Name)
+			}
 		}
 		d := &database{Database: one}
 		if err == nil {
 			d.Sides, err = apply.Connect(ctx, a, b, r.Password)
 		}
 		if err != nil {
-			return err
+			return all, err
 		}
-		err = do(d)
-		if d.Close(); err != nil {
-			return err
+		all = append(all, d)
+	}
+	return all, nil
+}
+
+// eachDatabase calls do for each database of a namespace that both clusters have.
+func (r *run) eachDatabase(ctx context.Context, name string, do func(*database) error) error {
+	all, err := r.openDatabases(ctx, name, false)
+	for _, d := range all {
+		if err == nil {
+			err = do(d)
+		}
+		d.Close()
+	}
+	return err
+}
+
+// checkLogins returns an error unless the run can log in to each namespace in both clusters.
+func (r *run) checkLogins(ctx context.Context) error {
+	group, ctx := errgroup.WithContext(ctx)
+	for _, name := range r.namespaces {
+		for _, end := range []links.End{r.a, r.b} {
+			group.Go(func() error {
+				client, err := end.Redis(ctx, name, r.Password)
+				if err != nil {
+					return err
+				}
+				return client.Close()
+			})
 		}
 	}
-	return nil
+	return group.Wait()
 }
 
 // preview is the number of bytes that are shown of a content.
@@ -86,7 +120,7 @@ func (d *database) line(s *sight, choice plan.Choice) *plan.Entry {
 
 // carryOut carries out lines in B, and saves the losers. It returns the number of keys that it had to leave.
 func (r *run) carryOut(ctx context.Context, d *database, lines []*plan.Entry, unconfirmed bool) (left int, err error) {
-	err = r.files.withUndo(r, d, func(undo *apply.Undo) error {
+	err = r.files.withUndo(ctx, r, d, undoSuffix, func(undo *apply.Undo) error {
 		_, err := apply.Run(ctx, apply.Options{
 			Next: apply.Lines(lines), Databases: map[int]apply.Sides{d.Number: d.Sides}, Through: sideB, Undo: undo,
 			Rewrite: true, Unconfirmed: unconfirmed,

@@ -7,14 +7,15 @@
 //
 // Invariants:
 //
-//  1. It resumes no link before A's unsent writes are on disk, and each contested key has its answer. A key is
-//     contested if an unsent write would overwrite what B's clients have written since the failover.
-//  2. Content that loses is on disk before it is replaced. No file of an earlier run is replaced.
+//  1. It resumes no link before A's unsent writes are on disk, and package forecast has worked out their effect on B.
+//     If they undo a write of B's clients, or delete keys by a flush, the operator has answered.
+//  2. B's content of each key that changes is on disk first. No file of another run is replaced.
 //  3. It never forgets a cluster or deletes a topic, and discards a restored cluster only on request.
 //  4. A dry run changes nothing, neither in the clusters nor on disk.
 package failback
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,8 +37,10 @@ type Options struct {
 	// Dir gets the files. By default it is in the working directory, named after A and the time of the failover.
 	Dir      string
 	Password string
-	// Contested and Diverged are the ids of the clusters whose content stays; "" asks. Diverged may be Newest.
-	Contested, Diverged string
+	// Contested, Flushed and Diverged are the ids of the clusters whose content stays; "" asks. Diverged may be Newest.
+	Contested, Flushed, Diverged string
+	// ExportOnly keeps B's content of all keys.
+	ExportOnly bool
 	// Rebuilt accepts that A has lost its log, and DiscardRestored empties an A that was filled from a backup.
 	Rebuilt, DiscardRestored bool
 	// Say is called with each Line, by one goroutine at a time.
@@ -50,7 +53,7 @@ const Newest = "newest"
 // Line is a message about the run. Besides the states of a switchover's lines, it has the following ones.
 type Line struct {
 	switchover.Line
-	// Namespace, Database and Key name the key of an Unsent, Contested or Diverged line.
+	// Namespace, Database and Key name the key that the line is about, if any.
 	Namespace string
 	Database  int
 	Key       []byte
@@ -60,11 +63,13 @@ type Line struct {
 
 // States of a Line.
 const (
-	Unsent    = "unsent"
-	Contested = "contested"
-	Diverged  = "diverged"
-	Saved     = "saved"
-	Question  = "question"
+	Unsent     = "unsent"
+	Contested  = "contested"
+	Flushed    = "flushed"
+	Superseded = "superseded"
+	Diverged   = "diverged"
+	Saved      = "saved"
+	Question   = "question"
 )
 
 // run is what the steps share: the clusters, the files and the output.
@@ -81,8 +86,8 @@ type run struct {
 	// thirds are the other clusters that answer, and othersOpen says that clients can write to one.
 	thirds     map[string][]string
 	othersOpen bool
-	// linked says that both links have caught up.
-	linked bool
+	// linking says that the run has resumed the links, and linked that both have caught up.
+	linking, linked bool
 
 	step         string
 	number, last int
@@ -105,14 +110,19 @@ func Run(ctx context.Context, o Options) error {
 	if roles.switching || len(r.namespaces) == 0 {
 		return r.switchOver(ctx)
 	}
+	if err := r.checkLogins(ctx); err != nil {
+		return err
+	}
 	a, b := r.a.ID, r.b.ID
+	saving := &saving{run: r}
+	defer saving.close()
 	inspection := &inspection{run: r}
 	settling := &settling{run: r}
 	steps := []step{
 		{"yield", "close " + a + " to clients", roles.yield},
 		{"inspect", "check that " + a + " can join in again", inspection.check},
-		{"save", fmt.Sprintf("save the writes of %s that %s never received", a, b), (&saving{run: r}).save},
-		{"link", "replicate in both directions", (&linking{run: r}).catchUp},
+		{"save", fmt.Sprintf("save the writes of %s that %s never received", a, b), saving.save},
+		{"link", "replicate in both directions", (&linking{r, saving.watch}).catchUp},
 		{"settle", "compare the data, and resolve the keys that differ", settling.settle},
 	}
 	for i, s := range steps {
@@ -147,6 +157,7 @@ func (r *run) do(ctx context.Context, s step) error {
 	began := time.Now()
 	r.progress("%s", s.title)
 	found, err := s.do(ctx)
+	err = cmp.Or(err, r.files.release())
 	done := switchover.Line{State: switchover.Done, Message: found, TookMS: time.Since(began).Milliseconds()}
 	if q, asks := errors.AsType[*question](err); asks {
 		r.say(Line{Line: switchover.Line{State: Question, Message: q.Message}, Flag: q.flag})

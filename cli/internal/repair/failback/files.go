@@ -2,6 +2,7 @@ package failback
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +13,9 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cdc/base/filelock"
+	"github.com/zankv/zankv/cdc/base/shell"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
 	"github.com/zankv/zankv/cli/internal/repair/switchover"
@@ -21,15 +25,24 @@ import (
 //
 //	NAMESPACE-TIME.jsonl   A's unsent writes up to that time, as export writes them
 //	NAMESPACE.undo         the contents that lost, or that a link may overwrite
+//	NAMESPACE.unsent.undo  A's content of the keys whose unsent writes its log has dropped
 //	NAMESPACE-TIME.plan    the keys that differed at that time, for apply
 type files struct {
 	dir   string
 	named []string // by this run
+	// held is the lock, and open has the undo files by path, until release. To open one takes a pass over it.
+	held *os.File
+	open map[string]*apply.Undo
 }
+
+const (
+	undoSuffix   = ".undo"
+	unsentSuffix = ".unsent" + undoSuffix
+)
 
 // newFiles doesn't create the directory. generation is that of B's opening.
 func newFiles(r *run, generation int64) *files {
-	return &files{dir: cmp.Or(r.Dir, fmt.Sprintf("zankv-failback-%s-%s", r.a.ID,
+	return &files{open: map[string]*apply.Undo{}, dir: cmp.Or(r.Dir, fmt.Sprintf("zankv-failback-%s-%s", r.a.ID,
 		time.UnixMilli(generation).UTC().Format("20060102T150405Z")))}
 }
 
@@ -50,21 +63,53 @@ func (f *files) name(r *run, path, what string) {
 	}
 }
 
-// withUndo calls write with the undo file of a database's namespace. It names the file before a key is written,
+// lock waits until no other run writes into the directory, which must exist.
+func (f *files) lock(ctx context.Context) (err error) {
+	for f.held == nil {
+		if f.held, err = filelock.Open(filepath.Join(f.dir, ".lock")); !errors.Is(err, filelock.ErrHeld) {
+			return err
+		}
+		if err := wait.For(ctx, poll); err != nil {
+			return fmt.Errorf("another failback writes into %s: %w", f.dir, err)
+		}
+	}
+	return nil
+}
+
+// release closes the files, and lets other runs write.
+func (f *files) release() (err error) {
+	for _, undo := range f.open {
+		err = errors.Join(err, undo.Close())
+	}
+	if clear(f.open); f.held != nil {
+		err, f.held = errors.Join(err, f.held.Close()), nil
+	}
+	return err
+}
+
+// withUndo calls write with an undo file of a database's namespace. It names the file before a key is written,
 // because the run may be killed right afterwards.
-func (f *files) withUndo(r *run, d *database, write func(*apply.Undo) error) error {
-	path, err := f.path(d.Home, 0, ".undo")
+func (f *files) withUndo(ctx context.Context, r *run, d *database, suffix string, write func(*apply.Undo) error) error {
+	path, err := f.path(d.Home, 0, suffix)
 	if err != nil {
 		return err
 	}
-	undo, err := apply.ExtendUndo(path, plan.Head{
-		Namespace: d.Home, A: plan.Party{Cluster: r.b.ID, Nodes: r.b.String()}, B: plan.Party{Cluster: r.a.ID},
-	})
-	if err != nil {
+	if err := f.lock(ctx); err != nil {
 		return err
 	}
-	undo.Database, undo.Saved = d.Number, func() { f.name(r, path, "losing contents") }
-	return errors.Join(write(undo), undo.Close())
+	undo := f.open[path]
+	if undo == nil {
+		undo, err = apply.ExtendUndo(path, plan.Head{
+			Namespace: d.Home, A: plan.Party{Cluster: r.b.ID, Nodes: r.b.String()}, B: plan.Party{Cluster: r.a.ID},
+		})
+		if err != nil {
+			return err
+		}
+		f.open[path] = undo
+	}
+	what := map[string]string{undoSuffix: "losing contents", unsentSuffix: "unsent contents"}[suffix]
+	undo.Database, undo.Saved = d.Number, func() { f.name(r, path, what) }
+	return write(undo)
 }
 
 // sumUp says how to use the undo files, including those of earlier runs.
@@ -74,9 +119,9 @@ func (f *files) sumUp(r *run) {
 		r.warn("%v", err)
 	}
 	for _, entry := range all {
-		if path := filepath.Join(f.dir, entry.Name()); strings.HasSuffix(path, ".undo") {
+		if path := filepath.Join(f.dir, entry.Name()); strings.HasSuffix(path, undoSuffix) {
 			r.warn("this prints the saved list and stream entries that %s lacks: zankv-repair apply %s --print",
-				r.b.ID, path)
+				r.b.ID, shell.Word(path))
 		}
 	}
 }

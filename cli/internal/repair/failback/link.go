@@ -23,11 +23,23 @@ import (
 const tell = 3 * time.Second
 
 // linking runs the links in both directions, until each has delivered what its source had at the beginning.
-type linking struct{ *run }
+type linking struct {
+	*run
+	watch func(context.Context) error // see saving.watch
+}
 
 func (l *linking) catchUp(ctx context.Context) (string, error) {
-	ways := []*way{{run: l.run, Link: l.link}, {run: l.run, Link: l.link.Reverse()}}
+	var ways []*way
+	for _, link := range []links.Link{l.link, l.link.Reverse()} {
+		ways = append(ways, &way{run: l.run, Link: link, pulse: links.Pulse{Link: link}})
+	}
+	l.run.linking = true
 	for told, said := time.Now(), ""; ; {
+		if !l.Switch.DryRun {
+			if err := l.watch(ctx); err != nil {
+				return "", err
+			}
+		}
 		names, err := l.databases(ctx)
 		if err != nil {
 			return "", err
@@ -42,6 +54,9 @@ func (l *linking) catchUp(ctx context.Context) (string, error) {
 		}
 		text := strings.Join(waits, "; ")
 		switch {
+		case len(waits) == 0 && l.Switch.DryRun:
+			l.linked = true
+			return "neither cluster lacks a write; would wait until both links are seen to run", nil
 		case len(waits) == 0:
 			l.linked = true
 			return "both links have caught up", nil
@@ -50,6 +65,9 @@ func (l *linking) catchUp(ctx context.Context) (string, error) {
 		case time.Since(told) >= tell && (text != said || time.Since(told) >= 10*tell):
 			told, said = time.Now(), text
 			l.progress("waiting: %s", text)
+			if err := l.files.release(); err != nil {
+				return "", err
+			}
 		}
 		if err := wait.For(ctx, poll); err != nil {
 			return "", fmt.Errorf("%s: %w", text, err)
@@ -76,11 +94,16 @@ type way struct {
 	links.Link
 	// goals are the source's last events when a database was first seen. Clients of B go on writing.
 	goals sync.Map
+	pulse links.Pulse
 }
 
 // look resumes the way's changefeeds, and describes what is still to be waited for.
 func (w *way) look(ctx context.Context, names []string) (waits []string, err error) {
 	outbound, inbound, err := feedsOf(ctx, w.Link, names)
+	if err != nil {
+		return nil, err
+	}
+	silent, err := w.pulse.Silent(ctx, names)
 	if err != nil {
 		return nil, err
 	}
@@ -109,8 +132,8 @@ func (w *way) look(ctx context.Context, names []string) (waits []string, err err
 	var idle []string
 	for _, name := range w.namespaces {
 		source, target := stateOf(outbound, name), stateOf(inbound, name)
-		unseen := source == links.None && target == links.None && lags[slices.Index(names, name)] == ""
-		if !unseen && (source != links.Runs || target != links.Runs && target != links.None) {
+		otherWay := source == links.None && target == links.None && !slices.Contains(silent, name)
+		if !otherWay && (source != links.Runs || target != links.Runs && target != links.None) {
 			idle = append(idle, name)
 		}
 	}
@@ -118,7 +141,13 @@ func (w *way) look(ctx context.Context, names []string) (waits []string, err err
 		return []string{fmt.Sprintf("no link runs from %s to %s. Start %s", w.From.ID, w.To.ID,
 			w.command(ctx, idle, inbound))}, nil
 	}
-	return slices.DeleteFunc(lags, func(text string) bool { return text == "" }), nil
+	waits = slices.DeleteFunc(lags, func(text string) bool { return text == "" })
+	if len(waits) == 0 && len(silent) > 0 && !w.Switch.DryRun {
+		waits = append(waits, fmt.Sprintf("%s has no sign of life yet from the link of %s; "+
+			"an idle one sends it every 10 s",
+			w.To.ID, strings.Join(silent, ", ")))
+	}
+	return waits, nil
 }
 
 // stateOf returns the best state among the changefeeds of one database.

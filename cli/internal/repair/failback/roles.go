@@ -1,6 +1,7 @@
 package failback
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,7 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/links"
-	"github.com/zankv/zankv/cli/internal/term"
+	"github.com/zankv/zankv/cli/internal/repair/switchover"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition/primacy"
 )
@@ -88,6 +89,11 @@ func (r *run) checkOptions() error {
 			r.a.ID)
 	case !slices.Contains(ids, r.Contested):
 		return failure.New(failure.Invalid, "", "--contested %.80q: want %s or %s", r.Contested, r.b.ID, r.a.ID)
+	case !slices.Contains(ids, r.Flushed):
+		return failure.New(failure.Invalid, "", "--flushed %.80q: want %s or %s", r.Flushed, r.b.ID, r.a.ID)
+	case r.ExportOnly && (r.Flushed == r.a.ID || cmp.Or(r.Diverged, r.b.ID) != r.b.ID):
+		return failure.New(failure.Invalid, "", "--export-only keeps all keys of %s, so --flushed and --diverged "+
+			"can't name another side", r.b.ID)
 	case !slices.Contains(append(ids, Newest), r.Diverged):
 		return failure.New(failure.Invalid, "", "--diverged %.80q: want %s, %s or %s", r.Diverged, r.b.ID, r.a.ID,
 			Newest)
@@ -128,10 +134,10 @@ func (r *roles) yield(ctx context.Context) (string, error) {
 		if r.Switch.DryRun {
 			continue
 		}
-		if err := r.endSwitch(ctx, name); err != nil {
+		if err := r.close(ctx, name); err != nil {
 			return "", err
 		}
-		if err := r.close(ctx, name); err != nil {
+		if err := r.endSwitch(ctx, name); err != nil {
 			return "", err
 		}
 	}
@@ -146,16 +152,26 @@ func (r *roles) yield(ctx context.Context) (string, error) {
 }
 
 // endSwitch removes from A's record a switchover that the failover has overtaken, because that would block the
-// switch back. Its changefeeds stay paused, since they may run in B. Yielding ends a switch that is still under way.
+// switch back. It resumes the changefeeds that the switchover has paused, unless they have moved to B.
 func (r *roles) endSwitch(ctx context.Context, name string) error {
-	a := r.inA[name]
+	if r.inA[name].Switch == nil {
+		return nil
+	}
+	yielded, err := await(ctx, r.a, []string{name}, (*primacy.Side).Known, "have a leader")
+	if err != nil {
+		return err
+	}
+	a := yielded[name]
 	s := a.Switch
 	if s == nil || a.State == primacy.Leaving || s.Grant != nil && !r.inB[name].Rank().Above(s.Grant.To) {
 		return nil
 	}
-	if len(s.Feeds) > 0 {
-		r.warn("an earlier switchover has paused %s of namespace %s in %s: zankv-cdc changefeed list --nodes %s",
-			term.Count(len(s.Feeds), "changefeed"), name, r.a.ID, r.a)
+	resumed, err := switchover.ResumeUnmoved(ctx, r.link, name, a)
+	if err != nil {
+		return err
+	}
+	for _, id := range resumed {
+		r.warn("resumed changefeed %s of %s, which an unfinished switchover had paused", id, r.a.ID)
 	}
 	return r.call(ctx, name, &primacy.Call{Kind: primacy.Finish, Revision: new(a.Revision)})
 }

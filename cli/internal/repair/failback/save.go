@@ -3,179 +3,191 @@ package failback
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"math"
-	"os"
-	"path/filepath"
-	"slices"
-	"time"
 
-	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/client/libraries"
-	"github.com/zankv/zankv/cdc/client/replaypb"
-	"github.com/zankv/zankv/cli/internal/cdc/tail"
-	"github.com/zankv/zankv/cli/internal/client"
-	"github.com/zankv/zankv/cli/internal/failure"
-	"github.com/zankv/zankv/cli/internal/repair/conflicts"
-	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
-	"github.com/zankv/zankv/cli/internal/repair/loss"
+	"github.com/zankv/zankv/cli/internal/repair/forecast"
 	"github.com/zankv/zankv/cli/internal/term"
-	"github.com/zankv/zankv/conflict"
 )
 
-// saving finds A's unsent writes and saves them. It holds the link back until contested keys have their answer.
+// saving holds the link from A back until it is known what it would do to B, the operator has answered, and all that
+// it replaces is on disk.
 type saving struct {
 	*run
-	writes, keys uint64
-	// contested counts the keys without an answer, and libraries names such libraries and indexes.
-	contested int
-	libraries []string
-	// partial are the databases whose log lacks unsent writes.
-	partial []string
-	paused  bool
+	deliveries []*delivery
+	// paused says that pause has run, and unheld that it has found no changefeed.
+	paused, unheld bool
 }
 
-// unsent is what A's log has for one database.
-type unsent struct {
-	// listed says that the log has all writes that B lacks.
-	listed bool
-	keys   loss.Summary
-	// since is a time (ns) before the writes of B's clients.
-	since int64
-	// overwriting has the keys in which a write meets an older one of B's clients. whole has the last write of each
-	// whole key that came after since.
-	overwriting map[string]bool
-	whole       map[string]contents.Version
+// rounds is how often a key is looked at again because a client has written it in the meantime.
+const rounds = 5
+
+func (s *saving) close() {
+	for _, d := range s.deliveries {
+		d.close()
+	}
 }
 
 func (s *saving) save(ctx context.Context) (string, error) {
+	var writes, keys uint64
 	for _, name := range s.namespaces {
-		if err := s.saveNamespace(ctx, name); err != nil {
+		b, err := readBacklog(ctx, s.run, name)
+		if err == nil {
+			err = s.examine(ctx, b)
+		}
+		if err != nil {
 			return "", fmt.Errorf("namespace %s: %w", name, err)
 		}
+		writes, keys = writes+b.writes, keys+b.keys
 	}
-	switch a, b := s.a.ID, s.b.ID; {
-	case s.contested > 0:
-		return "", ask("--contested", fmt.Sprintf("add --contested %s to keep its content, or --contested %s "+
-			"to deliver the writes. The loser is saved either way", b, a),
-			"%s wrote %s later than %s did, so its link would overwrite what clients have written there since",
-			a, term.Count(s.contested, "key"), b)
-	case len(s.libraries) > 0:
-		return "", ask("--contested", fmt.Sprintf("to keep the version of %s, run %s there again. "+
-			"Or add --contested %s",
-			b, diff.LibraryCommands(s.libraries), a), "%s changed %s later than %s did", a,
-			libraries.Named(s.libraries), b)
-	case s.writes == 0:
-		return "no write is known to be missing", nil
+	text := "no write is known to be missing"
+	if writes > 0 {
+		text = fmt.Sprintf("%s never received %s of %s", s.b.ID, term.Count(writes, "write"), term.Count(keys, "key"))
 	}
-	return fmt.Sprintf("%s never received %s of %s", s.b.ID, term.Count(s.writes, "write"),
-		term.Count(s.keys, "key")), nil
+	if n := s.count(func(e *forecast.Effect) bool { return e.Changes && !s.keeps(e) }); n > 0 {
+		text += fmt.Sprintf("; delivery changes %s there, and deletes %d of them", term.Count(n, "key"),
+			s.count(func(e *forecast.Effect) bool { return e.Deletes && !s.keeps(e) }))
+	}
+	if n := s.count(s.keeps); n > 0 {
+		text += fmt.Sprintf("; %s keeps its content of %s", s.b.ID, term.Count(n, "key"))
+	}
+	question := s.ask()
+	if question == nil {
+		question = s.askAboutLibraries(ctx)
+	}
+	if question == nil && !s.Switch.DryRun {
+		return text, s.prepare(ctx)
+	}
+	return text, cmp.Or(s.saveIfUnheld(ctx), question)
 }
 
-func (s *saving) saveNamespace(ctx context.Context, name string) error {
-	all, last, err := s.list(ctx, name)
-	if err != nil {
-		return err
+// saveIfUnheld saves B's side before the operator has answered, if nothing holds a new syncer back.
+func (s *saving) saveIfUnheld(ctx context.Context) error {
+	if !s.unheld {
+		return nil
 	}
-	if last > 0 && !s.Switch.DryRun {
-		if err := s.pause(ctx); err != nil {
+	s.warn("%s has no changefeed to %s that could be paused: start no syncer before you have answered", s.a.ID, s.b.ID)
+	for _, d := range s.deliveries {
+		if err := d.saveB(ctx, d.due); err != nil {
 			return err
 		}
-		if err := s.export(ctx, name, last); err != nil {
-			return err
-		}
 	}
-	return s.eachDatabase(ctx, name, func(d *database) error {
-		u := all[d.Number]
-		if u == nil {
-			u = &unsent{}
-			if u.since, err = s.firstWrite(ctx, d.Home, d.B); err != nil {
-				return err
-			}
-		}
-		if err := s.delivered(ctx, d, u.since); err != nil {
-			return err
-		}
-		return (&contest{saving: s, database: d, unsent: u}).decide(ctx)
-	})
-}
-
-// list reads and shows the unsent writes of a namespace, by database. last is the time of the latest one.
-func (s *saving) list(ctx context.Context, name string) (all map[int]*unsent, last int64, err error) {
-	lost, err := loss.InCluster(ctx, s.a.Cluster, name, s.b.Cluster)
-	if err != nil {
-		return nil, 0, s.unlisted(name, err)
-	}
-	all = map[int]*unsent{}
-	for _, d := range lost.Databases {
-		u := &unsent{keys: loss.Summary{}, overwriting: map[string]bool{}, whole: map[string]contents.Version{}}
-		if u.since, err = s.firstWrite(ctx, name, d.Survivor()); err != nil {
-			return nil, 0, err
-		}
-		err := d.Find(ctx, func(w *loss.Write) error {
-			u.add(w)
-			return nil
-		})
-		if err != nil {
-			if err := s.unlisted(d.Name, err); err != nil {
-				return nil, 0, err
-			}
-			continue
-		}
-		u.listed, all[d.Number] = true, u
-		for _, k := range u.keys.Keys() {
-			s.writes, s.keys, last = s.writes+k.Writes, s.keys+1, max(last, k.Last.Time)
-			s.show(Unsent, &database{Database: d.Database}, k.Key, k.String())
-		}
-	}
-	return all, last, nil
-}
-
-// unlisted returns nil for an error that says that A's log can't tell which writes B lacks.
-func (s *saving) unlisted(name string, err error) error {
-	if !slices.Contains([]failure.Code{failure.NotFound, failure.Compacted, failure.Mismatch}, failure.Of(err).Code) {
-		return err
-	}
-	s.partial = append(s.partial, name)
-	s.warn("the unsent writes to %s can't be listed, so only its keys are checked: %s", name, failure.Of(err).Message)
 	return nil
 }
 
-// firstWrite returns a time (ns) before all writes that B's clients have made in a database since the failover. The
-// generation is by the clock of the operator's machine, and B's log may not reach back to the opening.
-func (s *saving) firstWrite(ctx context.Context, home string, b *contents.Live) (int64, error) {
-	if b == nil {
-		return math.MaxInt64, nil
+// examine works out the effects of a backlog, and saves A's side. It changes no key.
+func (s *saving) examine(ctx context.Context, b *backlog) error {
+	if b.last > 0 {
+		if err := s.pause(ctx); err != nil {
+			return err
+		}
 	}
-	first, err := b.FirstAfterSwitch(ctx)
-	if err != nil && failure.Of(err).Code == failure.Compacted {
-		return s.opened[home] - int64(maxSkew), nil
+	all, err := s.openDatabases(ctx, b.name, s.ExportOnly && !s.Switch.DryRun)
+	first := len(s.deliveries)
+	for _, d := range all {
+		s.deliveries = append(s.deliveries, &delivery{run: s.run, database: d, pause: s.pause})
 	}
-	return min(first, cmp.Or(s.opened[home], first)), err
+	if err != nil {
+		return err
+	}
+	for _, d := range s.deliveries[first:] {
+		if err := d.examine(ctx, b); err != nil {
+			return err
+		}
+		b.last = max(b.last, d.last)
+	}
+	if b.last == 0 || s.Switch.DryRun {
+		return nil
+	}
+	return b.export(ctx)
 }
 
-func (u *unsent) add(w *loss.Write) {
-	key := string(w.Line.Mutation.Key)
-	u.keys.Add(w)
-	if slices.ContainsFunc(w.Stored, func(v contents.Version) bool { return u.meets(w.Version, v) }) {
-		u.overwriting[key] = true
+func (s *saving) count(is func(*forecast.Effect) bool) (n int) {
+	for _, d := range s.deliveries {
+		n += len(keysOf(d.due, is))
 	}
-	if w.Line.Mutation.WritesWhole() && w.Version.Time >= u.since {
-		u.whole[key] = w.Version
-	}
+	return n
 }
 
-// meets reports whether a write would replace a stored one that B's clients have made.
-func (u *unsent) meets(write, stored contents.Version) bool {
-	return u.since <= stored.Time && stored.Cluster != "" && stored.Cluster != write.Cluster && write.Later(stored)
+// ask returns the first question about keys that has no answer.
+func (s *saving) ask() error {
+	a, b := s.a.ID, s.b.ID
+	answers := func(flag, delivers string) string {
+		return fmt.Sprintf("add %s %s to keep its content, or %[1]s %[3]s to %s. The loser is saved either way. "+
+			"--export-only keeps all keys of %[2]s as they are", flag, b, a, delivers)
+	}
+	if n := s.count(func(e *forecast.Effect) bool { return e.Flushes && !s.keeps(e) }); n > 0 && s.Flushed == "" {
+		return ask("--flushed", answers("--flushed", "delete the keys"), "%s has deleted %s that %s still has: by a "+
+			"flush, by prefix, or by commands that its log has dropped", a, term.Count(n, "key"), b)
+	}
+	if n := s.count(func(e *forecast.Effect) bool { return e.Loses && !s.keeps(e) }); n > 0 && s.Contested == "" {
+		return ask("--contested", answers("--contested", "deliver the writes"), "the link from %s would overwrite, "+
+			"delete or expire what clients have written to %s in %s", a, term.Count(n, "key"), b)
+	}
+	return nil
+}
+
+// askAboutLibraries shows the libraries and indexes that the link would change. Only the operator can keep one.
+func (s *saving) askAboutLibraries(ctx context.Context) error {
+	var names []string
+	for _, d := range s.deliveries {
+		all, err := diff.Libraries(ctx, d.A, d.B, 0)
+		if err != nil {
+			return err
+		}
+		for _, l := range all {
+			a, b := l.A.Version, l.B.Version
+			if !a.Later(b) {
+				continue
+			}
+			s.warn("%s: %s", libraries.Named([]string{l.Name}), l.Contents(s.a.ID, s.b.ID))
+			if b.Dated() && b.Time >= d.since || s.ExportOnly || !a.Exists() && s.Flushed != s.a.ID {
+				names = append(names, l.Name)
+			}
+		}
+	}
+	if len(names) == 0 || s.Contested == s.a.ID {
+		return nil
+	}
+	return cmp.Or(s.pause(ctx), ask("--contested", fmt.Sprintf("to keep the version of %s, run %s there again. "+
+		"Or add --contested %s", s.b.ID, diff.LibraryCommands(names), s.a.ID),
+		"%s changed %s later than %s did", s.a.ID, libraries.Named(names), s.b.ID))
+}
+
+// prepare carries out the answers. A key that clients write meanwhile may raise a new question.
+func (s *saving) prepare(ctx context.Context) error {
+	for round := 1; s.count(func(*forecast.Effect) bool { return true }) > 0; round++ {
+		for _, d := range s.deliveries {
+			if err := d.prepare(ctx, round == rounds); err != nil {
+				return fmt.Errorf("namespace %s: %w", d.Name, err)
+			}
+		}
+		if err := s.ask(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// watch looks again at the keys whose unsent expiry has passed in the meantime. Call it often until the link has
+// delivered: it may wait long for a syncer. It may pause the link.
+func (s *saving) watch(ctx context.Context) error {
+	s.paused = false
+	for _, d := range s.deliveries {
+		if err := d.foresee(ctx, d.deadlines.passed()); err != nil {
+			return err
+		}
+	}
+	if err := s.ask(); err != nil {
+		return err
+	}
+	return s.prepare(ctx)
 }
 
 // pause pauses A's changefeeds to B, so that a syncer which starts meanwhile delivers nothing unasked.
 func (s *saving) pause(ctx context.Context) error {
-	if s.paused {
+	if s.paused || s.Switch.DryRun {
 		return nil
 	}
 	s.paused = true
@@ -187,78 +199,6 @@ func (s *saving) pause(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.unheld = len(outbound) == 0
 	return setPaused(ctx, s.a, outbound, true)
-}
-
-// export writes the unsent writes of a namespace to a file, unless an earlier run has. That one had all of them.
-func (s *saving) export(ctx context.Context, name string, last int64) error {
-	path, err := s.files.path(name, last, ".jsonl")
-	if err != nil {
-		return err
-	}
-	if _, err = os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		partial, _ := filepath.Glob(path + ".db*") // of a run that was killed
-		for _, file := range partial {
-			_ = os.Remove(file) // Export names a file that is in its way
-		}
-		_, err = loss.Export(ctx, s.a.Cluster, name, path, func(from *contents.Live) ([]tail.Partition, error) {
-			if slices.Contains(s.partial, from.Namespace) { // the rest of its log is better than nothing
-				return loss.Retained(from), nil
-			}
-			return loss.Missing(ctx, from, s.b.Cluster)
-		})
-		if err != nil {
-			_ = durable.Remove(path) // the next run would take it for whole
-		}
-	}
-	if err == nil {
-		err = durable.SyncDir(s.files.dir)
-	}
-	if err == nil {
-		s.files.name(s.run, path, "unsent writes")
-	}
-	return err
-}
-
-// delivered names what a link has done in a database before this run could look.
-func (s *saving) delivered(ctx context.Context, d *database, since int64) error {
-	log, err := conflicts.OpenLog(ctx, s.b.Cluster, d.Name, d.Number)
-	if err != nil {
-		return err
-	}
-	overwritten := 0
-	err = log.Groups(ctx, &replaypb.Filter{Sources: []string{s.a.ID}, Since: since}, func(rows []*client.Row) error {
-		for _, r := range rows {
-			if r.Record.Action == conflict.Overwrite && r.Record.Here.Version.Time >= since {
-				overwritten++
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	reach, err := d.B.Reach(ctx)
-	if err != nil {
-		return err
-	}
-	for stream, at := range reach.Times {
-		if stream.Cluster != s.a.ID || at < since {
-			continue
-		}
-		ran := "has run"
-		if at < s.opened[d.Home] { // since may be a minute early
-			ran = "may have run"
-		}
-		text := fmt.Sprintf("a link from %s %s in %s since the failover. Unless an earlier failback started it, "+
-			"the writes that it delivered were neither saved nor checked", s.a.ID, ran, d.Name)
-		if overwritten > 0 {
-			text += fmt.Sprintf(". They overwrote %s of %s: zankv-repair conflicts list "+
-				"--nodes %s --namespace %s --since %s",
-				term.Count(overwritten, "write"), s.b.ID, s.b, d.Name, time.Unix(0, since).UTC().Format(time.RFC3339))
-		}
-		s.warn("%s", text)
-		break
-	}
-	return nil
 }

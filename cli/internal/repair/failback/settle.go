@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cdc/client/replaypb"
@@ -53,7 +54,7 @@ func (s *settling) settle(ctx context.Context) (string, error) {
 		answers := fmt.Sprintf("add --diverged %s to keep its content, which works while clients write; "+
 			"or --diverged %s, or --diverged %s. The loser is saved either way", b, a, Newest)
 		for _, path := range s.plans {
-			answers += ". To choose for each key, edit the plan, and run: zankv-repair apply " + path
+			answers += ". To choose for each key, edit the plan, and run: zankv-repair apply " + shell.Word(path)
 		}
 		return "", ask("--diverged", answers, "%s and %s have different contents in %s", a, b,
 			term.Count(s.undecided, "key"))
@@ -94,7 +95,7 @@ func (s *settling) settleDatabase(ctx context.Context, d *database) (open []*pla
 					line.Choice = plan.TakeA
 				}
 			}
-			if one.same || s.Diverged != "" {
+			if one.same || s.Diverged != "" || s.ExportOnly {
 				due = append(due, line)
 			} else {
 				open = append(open, line)

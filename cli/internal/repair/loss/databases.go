@@ -112,32 +112,29 @@ func (d *Database) reach(ctx context.Context) (*contents.Reach, error) {
 	return running.Lineage().Reach(ctx, d.survivor)
 }
 
-// create creates the database in the survivor if it lacks it.
-func (d *Database) create(ctx context.Context, password string) error {
-	if d.survivor != nil {
-		return nil
-	}
-	err := d.peer.OpenDatabase(ctx, d.Home, d.Number)
+// Create creates a database in a cluster.
+func Create(ctx context.Context, c *client.Cluster, d clusterclient.Database, password string) (*contents.Live, error) {
+	err := c.OpenDatabase(ctx, d.Home, d.Number)
 	if err != nil && failure.Of(err).Code == failure.NotSupported {
-		err = d.use(ctx, password)
+		err = use(ctx, c, d, password)
 	}
 	if err != nil {
-		return fmt.Errorf("creating database %s: %w", d.Name, err)
+		return nil, fmt.Errorf("creating database %s: %w", d.Name, err)
 	}
 	for began := time.Now(); ; { // another node may not know it yet
-		d.survivor, err = contents.Open(ctx, d.peer, d.Name)
+		live, err := contents.Open(ctx, c, d.Name)
 		if err == nil || failure.Of(err).Code != failure.NotFound || time.Since(began) > giveUp {
-			return err
+			return live, err
 		}
 		if err := wait.For(ctx, 50*time.Millisecond); err != nil {
-			return err
+			return nil, err
 		}
 	}
 }
 
-// use reads the database. Nodes of an earlier release create it then.
-func (d *Database) use(ctx context.Context, password string) error {
-	home, err := d.peer.Redis(ctx, d.Home, password)
+// use reads a database. Nodes of an earlier release create it then.
+func use(ctx context.Context, c *client.Cluster, d clusterclient.Database, password string) error {
+	home, err := c.Redis(ctx, d.Home, password)
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cdc/base/filelock"
 	"github.com/zankv/zankv/cdc/base/textfile"
 	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
@@ -55,6 +56,14 @@ func Export(ctx context.Context, cluster *client.Cluster, namespace, path string
 	if err != nil {
 		return nil, fmt.Errorf("--nodes: %w", err)
 	}
+	held, err := filelock.Open(path + ".part")
+	if errors.Is(err, filelock.ErrHeld) {
+		return nil, failure.New(failure.Exists, "name another file", "another process is writing %s", path)
+	} else if err != nil {
+		return nil, err
+	}
+	defer held.Close()
+	defer os.Remove(path + ".part")
 	for number := range database.Count {
 		if _, err := os.Lstat(pathOf(path, number)); err == nil {
 			return nil, failure.New(failure.Exists, "remove it, or name another file", "%s exists", pathOf(path, number))
@@ -72,7 +81,9 @@ func Export(ctx context.Context, cluster *client.Cluster, namespace, path string
 			return nil, err
 		}
 		f := Exported{Path: pathOf(path, d.Number-all[0].Number)}
-		defer os.Remove(f.Path + ".part")
+		if f.Path != path {
+			defer os.Remove(f.Path + ".part")
+		}
 		if f.Size, err = write(ctx, from, partitions, f.Path+".part"); errors.Is(err, feed.ErrUnconfirmed) {
 			unconfirmed = failure.New(failure.Unavailable,
 				"keep it, and export to another file once a majority of the nodes runs",
@@ -88,6 +99,13 @@ func Export(ctx context.Context, cluster *client.Cluster, namespace, path string
 		}
 	}
 	return files, cmp.Or(durable.SyncParent(path), unconfirmed)
+}
+
+// RemoveExport removes the files of an export that isn't whole. Export names any that stays in its way.
+func RemoveExport(path string) {
+	for number := range database.Count {
+		_ = os.Remove(pathOf(path, number))
+	}
 }
 
 func write(ctx context.Context, from *contents.Live, partitions []tail.Partition, path string) (size int64, err error) {

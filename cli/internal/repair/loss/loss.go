@@ -159,7 +159,7 @@ func (f *finder) add(line []byte) error {
 		Line: l, JSON: bytes.Clone(line), Text: event.AppendLineText(nil, l, f.parser.Names), Replays: m.Op != event.OpRange,
 		Version: version, byVersion: f.byVersion(m),
 	}
-	own(l)
+	l.Mutation = contents.Own(l.Mutation)
 	f.writes, f.size = append(f.writes, w), f.size+2*len(line)
 	return nil
 }
@@ -217,21 +217,6 @@ func (f *finder) missing(l *event.Line, v contents.Version) (bool, error) {
 			f.cluster, l.Stamp.History, f.survivor.Cluster(), s.History)
 	}
 	return !s.Has(l.Stamp.Position, l.Seq), nil
-}
-
-// own copies a line's bytes out of the parser's memory.
-func own(l *event.Line) {
-	m := &l.Mutation
-	m.Key, m.Value = bytes.Clone(m.Key), bytes.Clone(m.Value)
-	if m.Origin != nil {
-		m.Origin = new(*m.Origin)
-	}
-	elements := make([]event.Element, len(m.Elements))
-	for i, e := range m.Elements {
-		e.Sub, e.Value = bytes.Clone(e.Sub), bytes.Clone(e.Value)
-		elements[i] = e
-	}
-	m.Elements = elements
 }
 
 // flush compares the collected writes with the survivor, and reports them.

@@ -25,7 +25,7 @@ type Replay struct {
 	Bytes int64
 	// Left is called for each key whose writes aren't sent, with the reason.
 	Left func(key []byte, why string) error
-	// Unproven is called for each list that counts as present although none of its items shows that.
+	// Unproven is called for each list that was replaced since, if none of its items shows whether a replay did that.
 	Unproven func(key []byte)
 
 	// Sent counts the keys whose writes Run has sent, and Present those that the survivor had already.
@@ -42,8 +42,10 @@ const partBytes = 64 << 20
 // that were sent before aren't sent again. It creates the database if the survivor lacks it.
 func (r *Replay) Run(ctx context.Context) (err error) {
 	d := r.Database
-	if err := d.create(ctx, r.Password); err != nil {
-		return err
+	if d.survivor == nil {
+		if d.survivor, err = Create(ctx, d.peer, d.Database, r.Password); err != nil {
+			return err
+		}
 	}
 	if r.client, err = d.peer.Redis(ctx, d.Name, r.Password); err != nil {
 		return err
@@ -116,7 +118,7 @@ func (r *Replay) sendBatch(ctx context.Context, keys [][]byte, writes map[string
 		if change != nil {
 			changes = append(changes, change)
 		} else if why == "" {
-			r.Present++
+			continue
 		} else if err := r.Left(key, why); err != nil {
 			return err
 		}
@@ -138,7 +140,9 @@ func (r *Replay) sendBatch(ctx context.Context, keys [][]byte, writes map[string
 // rows are still there, but no command reads them.
 func (r *Replay) expiredContents(ctx context.Context, keys [][]byte) (map[string]*apply.Content, error) {
 	all := map[string]*apply.Content{}
-	return all, r.Database.survivor.Rows(ctx, keys, func(key []byte, rows *event.Fold) error {
+	return all, r.Database.survivor.Rows(ctx, keys, func(k *contents.KeyRows) error {
+		key, rows := k.Key, new(event.Fold)
+		rows.Event(&event.Event{Mutations: k.Rows})
 		if meta, ok := rows.Get(key); ok && meta.Type != event.TypeStream {
 			all[string(key)] = &apply.Content{Dump: dump(rows, key, &meta), ExpireAt: meta.ExpireAt}
 		}
@@ -147,7 +151,7 @@ func (r *Replay) expiredContents(ctx context.Context, keys [][]byte) (map[string
 }
 
 // decide returns the change that sends the writes of one key, or the reason why they can't be sent. It returns
-// neither if the key has them already. expired is nil, or the content that they build on in place of now.
+// neither if the key may have them already. expired is nil, or the content that they build on in place of now.
 func (r *Replay) decide(key []byte, writes []*Write, is *contents.State, now apply.Content, expired *apply.Content,
 ) (_ *apply.Change, why string) {
 	switch {
@@ -159,6 +163,8 @@ func (r *Replay) decide(key []byte, writes []*Write, is *contents.State, now app
 		if fits, proven := replayed(key, is, &now, writes); fits {
 			if !proven {
 				r.Unproven(key)
+			} else {
+				r.Present++
 			}
 			return nil, ""
 		}

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	clusterclient "github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/client"
@@ -127,12 +129,45 @@ func Missing(ctx context.Context, from *contents.Live, survivor *client.Cluster)
 	return all, nil
 }
 
-// Retained returns the places at which the logs of a cluster begin.
-func Retained(from *contents.Live) (all []tail.Partition) {
-	for number := range uint32(from.Partitions()) {
-		all = append(all, tail.Partition{Number: number, From: feed.Earliest()})
+// Retained is Missing for logs that may begin later, or that the survivor has no positions in.
+func Retained(ctx context.Context, from *contents.Live, survivor *client.Cluster) []tail.Partition {
+	missing, err := Missing(ctx, from, survivor)
+	all := make([]tail.Partition, from.Partitions())
+	var group sync.WaitGroup
+	for i := range all {
+		if all[i] = (tail.Partition{Number: uint32(i), From: feed.Earliest()}); err == nil {
+			group.Go(func() { all[i].From = from.Retained(ctx, uint32(i), missing[i].From) })
+		}
 	}
+	group.Wait()
 	return all
+}
+
+// Mutations reads the missing writes of a summary again, in the logged form. Lines lack some of its fields.
+func (d *Database) Mutations(ctx context.Context, from *contents.Live, of Summary,
+	visit func(*event.Mutation, event.Names) error,
+) error {
+	if len(of) == 0 {
+		return nil
+	}
+	reach, err := d.reach(ctx)
+	if err != nil {
+		return err
+	}
+	begin := func(number uint32) feed.From { return behind(reach, from.Cluster(), number) }
+	return from.Events(ctx, begin, func(item *feed.Item) error {
+		for _, m := range item.Event.Mutations {
+			k := of[string(m.Key)]
+			if k == nil || m.Expires() || item.Stamp.Position.Compare(k.begin) < 0 ||
+				!slices.Contains(d.shared, item.Names.ID(m.Version.Cluster)) && m.Origin != nil {
+				continue
+			}
+			if err := visit(new(contents.Own(m)), item.Names); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // outgrown returns an error if the survivor may lack writes whose log a growth has dropped.

@@ -1,6 +1,7 @@
 package loss
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,6 +18,10 @@ type Key struct {
 	Type            event.Type
 	Writes, Covered uint64
 	First, Last     contents.Version
+	// DeletedBy is the command of the last write if that deletes the key, and otherwise "".
+	DeletedBy string
+
+	begin event.Position // of the first write
 }
 
 // Summary sums up the missing writes of a database by key. It takes about 200 bytes for each key.
@@ -27,7 +32,7 @@ func (s Summary) Add(w *Write) *Key {
 	m := &w.Line.Mutation
 	k := s[string(m.Key)]
 	if k == nil {
-		k = &Key{Key: m.Key, First: w.Version}
+		k = &Key{Key: m.Key, First: w.Version, begin: w.Line.Stamp.Position}
 		s[string(m.Key)] = k
 	}
 	if k.Writes, k.Last = k.Writes+1, w.Version; w.Covered.Time != 0 {
@@ -35,6 +40,9 @@ func (s Summary) Add(w *Write) *Key {
 	}
 	if m.Type != event.TypeNone {
 		k.Type = m.Type
+	}
+	if k.DeletedBy = ""; m.Op == event.OpDel || m.Op == event.OpRange {
+		k.DeletedBy = cmp.Or(m.Command, "del")
 	}
 	return k
 }
@@ -53,5 +61,9 @@ func (k *Key) String() string {
 	if k.Type != event.TypeNone {
 		text = fmt.Sprintf("%s, %s", k.Type, text)
 	}
-	return fmt.Sprintf("%s until %s, %d covered", text, term.Time(k.Last.Time), k.Covered)
+	text = fmt.Sprintf("%s until %s, %d covered", text, term.Time(k.Last.Time), k.Covered)
+	if k.DeletedBy != "" {
+		text += ", deleted by " + term.Plain(k.DeletedBy)
+	}
+	return text
 }
