@@ -101,6 +101,11 @@ func (d *drill) compose(n name, s *state) [][]any {
 		s.expire(deadline)
 		return [][]any{{"set", n.key, value, "pxat", deadline}}
 	case "counter":
+		if !s.exists() && s.expireAt != 0 {
+			s.replaced = s.written
+			s.fields = nil
+			s.expire(0)
+		}
 		count, _ := strconv.Atoi(s.fields[""].value)
 		s.set("", strconv.Itoa(count+s.written))
 		return [][]any{{"incrby", n.key, value}}

@@ -61,9 +61,6 @@ func (d *drill) build(id string, partitions int) *cluster {
 		Nodes: 1, Partitions: partitions,
 		Logger: slog.New(slog.NewTextHandler(d.story.of(id), &slog.HandlerOptions{Level: slog.LevelWarn})),
 	}}
-	if d.topic != "" { // only then it can move
-		c.Partitions = d.primary.Partitions
-	}
 	if slices.Contains(d.large, id) {
 		c.Nodes = 3
 	}

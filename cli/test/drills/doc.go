@@ -10,6 +10,7 @@
 // switchover also loses its network, or meets that of a second operator. Each operator has their own state files.
 // Half of the seeds go back by failback, in place of the single steps. The application writes meanwhile, and the
 // operators answer its questions either way. When a run is killed, the other operator goes on.
+// Their unsent writes include short expiries, flushes, renames and counters, which the log may have dropped.
 // A seed repeats these choices only as long as the nodes and tools take the same turns.
 //
 // The oracle is a model that only the application's acknowledged writes feed:
@@ -29,6 +30,8 @@
 //     its quorum. While one stays open, status fails.
 //  10. After a failover, the new primary has exactly the writes that were sent. A growth succeeds or names its
 //     obstacle. It causes no full sync unless the operator allows one, and no tool takes it for a rebuilding.
+//  11. Whatever a client could read in the primary before failback is still there, was replaced by a client, has
+//     expired as that cluster's clients were told, or is in an undo file.
 //
 //zankv:test system norace
 package drills

@@ -39,7 +39,8 @@ type drill struct {
 	kafka            *bridge               // nil for direct links
 	growths          growths
 	hasBackup        bool
-	failbacks        int // so far; each has its own directories
+	padded           bool // the old primary can truncate its log behind its unsent writes
+	failbacks        int  // so far; each has its own directories
 
 	users  map[string]bool
 	script string // the last one's name
@@ -114,6 +115,7 @@ func (d *drill) begin() {
 	d.primary = d.build("dc-a", cmp.Or(d.partitions[0], pick(d, 1, 1, 2)))
 	if d.kafka != nil && d.oneIn(2) {
 		d.publish()
+		d.partitions[1] = d.primary.Partitions // so that the topics can move
 	}
 	d.standby = d.build("dc-b", cmp.Or(d.partitions[1], pick(d, 1, 1, 2)))
 	d.run(d.command("close"))

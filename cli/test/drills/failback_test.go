@@ -1,6 +1,7 @@
 package drills
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -14,10 +15,11 @@ import (
 
 // answers are what the operators of a failback say if it asks, and what happens to them.
 type answers struct {
-	contested, diverged string // a cluster's id. diverged may also be newest or byPlan
-	stays               bool   // the old primary stays the standby
-	forgotten           bool   // the primary has forgotten it
-	kills               int    // so many runs may be killed
+	contested, flushed, diverged string // a cluster's id. diverged may also be newest or byPlan
+	stays                        bool   // the old primary stays the standby
+	forgotten                    bool   // the primary has forgotten it
+	truncated                    bool   // its log lacks unsent writes
+	kills                        int    // so many runs may be killed
 	// stride, if set, kills each run that many calls later than the one before, until one ends by itself.
 	stride int
 }
@@ -28,7 +30,8 @@ const byPlan = "plan"
 func (d *drill) drawAnswers() answers {
 	a, b := d.standby.ID, d.primary.ID
 	return answers{
-		contested: pick(d, a, b), diverged: pick(d, a, b, "newest", byPlan), stays: d.oneIn(3), kills: d.rng.IntN(4),
+		contested: pick(d, a, b), flushed: pick(d, a, b), diverged: pick(d, a, b, "newest", byPlan),
+		stays: d.oneIn(3), kills: d.rng.IntN(4),
 	}
 }
 
@@ -46,12 +49,12 @@ type failback struct {
 func (d *drill) failBack(with answers) (asked []string) {
 	d.failbacks++
 	d.readyTopics()
-	if d.fullSyncIsDue() {
+	if d.fullSyncIsDue() || with.truncated {
 		with.diverged = d.primary.ID
 	}
 	f := &failback{
 		handover: d.newHandover(d.command("zankv-repair failback")), answers: with,
-		ledger: d.openLedger(!with.forgotten && !d.lossIsOutgrown()), given: map[string]string{},
+		ledger: d.openLedger(!with.forgotten && !with.truncated && !d.lossIsOutgrown()), given: map[string]string{},
 	}
 	hot := append(slices.DeleteFunc(d.names(), func(name) bool { return !d.oneIn(3) }), d.counter())
 	f.deposed, f.request = true, func(c *cluster) bool { return f.ledger.write(c, pick(d, hot...)) }
@@ -94,7 +97,7 @@ func (f *failback) persevere() {
 		default:
 			f.finish(r.process)
 		}
-		if ended++; ended > 6 {
+		if ended++; ended > 7 {
 			f.Fatal("failback doesn't come to an end")
 		}
 	}
@@ -168,7 +171,7 @@ func (f *failback) note(s said) {
 	switch s.State {
 	case "saved":
 		f.ledger.files[s.File] = true
-	case "contested", "diverged":
+	case "contested", "flushed", "diverged":
 		if answer := f.given["--"+s.State]; answer != "" && answer != byPlan {
 			f.choose(name{s.DB, s.Key}, answer)
 		}
@@ -200,7 +203,8 @@ func (f *failback) choose(n name, answer string) {
 // answer prepares the next run. Only a plan may need another one, for the keys that clients wrote meanwhile.
 func (f *failback) answer(question said) {
 	answer, known := map[string]string{
-		"--contested": f.contested, "--diverged": f.diverged, "--rebuilt": "", "--discard-restored": "",
+		"--contested": f.contested, "--flushed": cmp.Or(f.flushed, f.contested), "--diverged": f.diverged,
+		"--rebuilt": "", "--discard-restored": "",
 	}[question.Flag]
 	switch earlier, again := f.given[question.Flag]; {
 	case again && earlier == byPlan:
@@ -239,7 +243,8 @@ func TestFailbackAnswers(t *testing.T) {
 			d.work(80)
 			d.strandWrites()
 			winner := map[bool]string{true: d.primary.ID, false: d.standby.ID}[stays]
-			asked := d.failBack(answers{contested: winner, diverged: winner, stays: stays})
+			asked := d.failBack(answers{contested: winner, flushed: winner, diverged: winner, stays: stays})
+			asked = slices.DeleteFunc(asked, func(flag string) bool { return flag == "--flushed" }) // by the seed
 			if want := []string{"--contested", "--diverged"}; !slices.Equal(asked, want) {
 				d.Errorf("the questions: got %v, want %v", asked, want)
 			}

@@ -31,7 +31,9 @@ func (d *drill) fallBehind() {
 	}
 	d.stopSending()
 	d.mayGrow(d.clusters()...)
-	d.work(40)
+	if d.work(40); d.failback {
+		d.blunder()
+	}
 	d.mayGrow(d.clusters()...)
 }
 
@@ -59,29 +61,33 @@ func (d *drill) promote() {
 	if d.growthIsDue() {
 		grown = d.growSoon(d.primary, 21*time.Second)
 	}
+	code := 0
 	if d.manualOnly {
 		d.run(line)
 	} else {
-		d.promoteAtRandom(line)
+		code = d.promoteAtRandom(line)
 	}
-	grown()
-	d.growths.topicsMove = false
+	if grown(); code != 0 {
+		d.replaceTopics()
+	}
 	d.must(d.differences(d.primary))
 	d.work(24)
 	d.mayGrow(d.primary)
 }
 
 // promoteAtRandom may kill the first run of failover, and may follow its report from then on.
-func (d *drill) promoteAtRandom(line string) {
+func (d *drill) promoteAtRandom(line string) (code int) {
 	killed := d.oneIn(3)
 	if killed {
-		d.finishOrKilled(d.operate(d.ada, d.standby, d.primary, line, d.drawTrap(kill, 1)))
+		d.finishOrKilled(d.operate(d.ada, d.standby, d.primary, line, d.drawTrap(kill, 1)), 0, 7)
 		pass(time.Second)
 	}
-	said := d.finish(d.operate(pick(d, d.ada, d.bob), d.standby, d.primary, line, nil).process).String()
-	if file := regexp.MustCompile(`\S+report\.txt`).FindString(said); (file != "" || !killed) && d.oneIn(2) {
+	p := d.finish(d.operate(pick(d, d.ada, d.bob), d.standby, d.primary, line, nil).process, 0, 7)
+	file := regexp.MustCompile(`\S+report\.txt`).FindString(p.String())
+	if (file != "" || !killed && p.code == 0) && d.oneIn(2) {
 		d.report = d.readRunbook(file)
 	}
+	return p.code
 }
 
 // comeBack starts the old primary with its data.
@@ -130,7 +136,11 @@ func (d *drill) remove(prefix string) {
 // replay checks that loss --replay sends each key that it safely can, and names the others. A key that is as
 // the unsent writes would leave it needs neither.
 func (d *drill) replay(command string) {
-	said := d.run(command, 0, 1).String()
+	p := d.run(command, 0, 1, 5)
+	said := p.String()
+	if unchecked := strings.Contains(said, "not checked: \""); unchecked && p.code == 0 || !unchecked && p.code == 5 {
+		d.Fatalf("exit code %d; a list wasn't checked: %t", p.code, unchecked)
+	}
 	for n, old := range d.unsent {
 		left := "left alone: " + strings.Replace(n.String(), " db=", " in default_db", 1) + ":"
 		switch named, since := strings.Contains(said, left), d.contested(n) && d.keys[n].written > d.strayed[n]; {
@@ -271,7 +281,7 @@ func (d *drill) forget() {
 // rebuild replaces the dead cluster. Its unsent writes are lost with its disks, as failover has warned.
 func (d *drill) rebuild(partitions int, fromBackup bool) {
 	d.unlinkAll()
-	if d.kafka != nil && d.topic == "" && partitions != d.standby.Partitions {
+	if d.kafka != nil && partitions != d.standby.Partitions {
 		d.kafka.topics[d.standby.ID] += "2"
 	} else if d.kafka != nil {
 		d.kafka.deleteLogs(d.standby.ID, d.databases)

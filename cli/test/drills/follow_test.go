@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"net"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -84,9 +85,9 @@ func (d *drill) reconnect() {
 }
 
 // publish gives the primary changefeeds, which have to follow each switch.
-func (d *drill) publish() {
+func (d *drill) publish(options ...string) {
 	d.topic = "kafka://" + d.kafka.broker + "/" + rand.Text()
-	d.createTopics()
+	d.createTopics(strings.Join(options, " "))
 }
 
 // removeFenced removes the changefeeds of an old primary, as their errors say. They would retain the log there.
@@ -96,7 +97,9 @@ func (d *drill) removeFenced() {
 	}
 	for _, t := range topics {
 		where := " -c " + t.id + " --nodes " + d.standby.GRPC
-		if strings.Contains(d.run("zankv-cdc changefeed query"+where, 0, 1, 4).String(), "has taken over") {
+		query := d.run("zankv-cdc changefeed query"+where, 0, 1, 4)
+		replaced := query.code != 4 && !strings.Contains(query.String(), path.Base(d.topic))
+		if replaced || strings.Contains(query.String(), "has taken over") {
 			d.run("zankv-cdc changefeed remove" + where)
 		}
 	}

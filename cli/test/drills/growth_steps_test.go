@@ -22,8 +22,6 @@ type growths struct {
 	oneIn int // of so many steps has a growth; 0 for none
 	// overridden and rebuilt say that an operator has ever allowed a full sync, or replaced a cluster.
 	overridden, rebuilt bool
-	// topicsMove says that topics are about to change their cluster, which needs equal counts.
-	topicsMove bool
 }
 
 func (d *drill) growthIsDue() bool { return d.growths.oneIn > 0 && d.oneIn(d.growths.oneIn) }
@@ -64,7 +62,7 @@ var knownObstacle = regexp.MustCompile(`^link |changefeed |a switch to another c
 
 // growSoon orders a growth at some moment within a time. grown waits for its success or its refusal.
 func (d *drill) growSoon(c *cluster, within time.Duration) (grown func() bool) {
-	if d.growths.topicsMove || !c.alive() || c.Partitions >= mostPartitions {
+	if !c.alive() || c.Partitions >= mostPartitions {
 		return func() bool { return false }
 	}
 	var obstacles []nodeapi.Obstacle

@@ -1,10 +1,12 @@
 package drills
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/binary"
 	"io"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,10 +20,12 @@ type bridge struct {
 	d      *drill
 	broker string
 	topics map[string]string // by source
+	// refused, unless it is nil, is part of the names of topics that nobody can read or write. Their metadata is served.
+	refused atomic.Pointer[string]
 }
 
 func (d *drill) bridgeTo(broker string) *bridge {
-	b := &bridge{d, broker, map[string]string{"dc-a": rand.Text(), "dc-b": rand.Text()}}
+	b := &bridge{d: d, broker: broker, topics: map[string]string{"dc-a": rand.Text(), "dc-b": rand.Text()}}
 	l := sure(d.office.Listen(broker))(d)
 	d.Cleanup(func() { l.Close() })
 	go func() {
@@ -60,6 +64,10 @@ func (b *bridge) serve(client net.Conn) {
 		body := request[14+max(int16(binary.BigEndian.Uint16(request[12:])), 0):]
 		if asked.IsFlexible() {
 			body = body[1:]
+		}
+		name := b.refused.Load()
+		if name != nil && asked.Key() < kmsg.Metadata.Int16() && bytes.Contains(body, []byte(*name)) {
+			return
 		}
 		if fetch, ok := asked.(*kmsg.FetchRequest); ok {
 			b.d.must(fetch.ReadFrom(body))

@@ -25,6 +25,9 @@ type ledger struct {
 	*drill
 	// takesOld and takesNew have the keys that a tool has shown, by the cluster that the operator chose for them.
 	takesOld, takesNew map[name]bool
+	// before are the primary's keys at the start. lapsed has those that were absent when an unsent expiry had passed.
+	before map[name]state
+	lapsed map[name]bool
 	// files are those that a tool has named. An export must have the values in toExport, and an undo file those
 	// in toUndo.
 	files            map[string]bool
@@ -40,6 +43,7 @@ type value struct {
 // openLedger begins to account. listed says that the old primary's log can tell which writes it never sent.
 func (d *drill) openLedger(listed bool) *ledger {
 	l := &ledger{drill: d, takesOld: map[name]bool{}, takesNew: map[name]bool{}, files: map[string]bool{}}
+	l.before, l.lapsed = maps.Clone(d.keys), map[name]bool{}
 	for n, old := range d.unsent {
 		if listed {
 			l.toExport = append(l.toExport, old.beyond(n, d.shared[n])...)
@@ -120,6 +124,9 @@ func (d *drill) decode(dump []byte, expireAt int64) (s state) {
 // primary's clients only if the operator has chosen that.
 func (l *ledger) explain(n name, got state) {
 	now, trail := l.keys[n], l.trail[n]
+	if end := merge(l.unsent[n], now); !got.exists() && end.expireAt != 0 && !end.exists() {
+		l.lapsed[n] = true
+	}
 	if got.String() == now.String() {
 		return
 	}
@@ -136,11 +143,15 @@ func (l *ledger) explain(n name, got state) {
 		fresh := n.ordered() && !now.exists() && len(next.beyond(n, l.shared[n])) == len(next.items)
 		if l.contested(n) && !expired && !fresh {
 			lost := now.beyond(n, append(slices.Clone(trail), next, l.shared[n])...)
+			if !got.exists() && now.exists() { // its values may still be stored
+				lost = now.beyond(n, append(slices.Clone(trail), l.shared[n])...)
+			}
 			if (lost != nil || n.ordered() || old.written > now.written) && !l.takesOld[n] {
 				l.Fatalf("%s was %s, and is %s, which the operator hasn't chosen", n, now, got)
 			}
 			l.toUndo = append(l.toUndo, lost...)
 		}
+		l.expectSaved(n, now, got)
 		l.tell("unsent writes have made %s %s", n, got)
 		if l.keys[n] = next; n.ordered() && i == len(trail)-1 {
 			delete(l.unsent, n)
@@ -150,6 +161,18 @@ func (l *ledger) explain(n name, got state) {
 	l.Fatalf("%s was %s, and is %s. The unsent writes lead to %s", n, now, got, l.unsent[n])
 }
 
+// expectSaved checks rule 11 for a key that unsent writes have changed.
+func (l *ledger) expectSaved(n name, was, is state) {
+	if is.expireAt != 0 && (was.expireAt == 0 || is.expireAt < was.expireAt) {
+		is = state{}
+	}
+	for _, v := range was.beyond(n, is) {
+		if was.exists() && slices.Contains(l.before[n].beyond(n), v) {
+			l.toUndo = append(l.toUndo, v)
+		}
+	}
+}
+
 // close checks that each unsent write has arrived, is superseded, or was given up by choice. It then looks for the
 // values that must be in files.
 func (l *ledger) close() {
@@ -157,7 +180,7 @@ func (l *ledger) close() {
 		l.explain(n, l.read(l.primary, n))
 	}
 	for n, old := range l.unsent {
-		if now := l.keys[n]; l.takesNew[n] {
+		if now := l.keys[n]; l.takesNew[n] || l.lapsed[n] {
 			if delete(l.unsent, n); n.ordered() && now.replaced <= old.written {
 				l.toUndo = append(l.toUndo, old.beyond(n, now, l.shared[n])...)
 			}

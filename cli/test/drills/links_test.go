@@ -2,13 +2,10 @@ package drills
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
 
-	"github.com/zankv/zankv/cdc/base/database"
-	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/repair/status"
 )
 
@@ -111,31 +108,9 @@ func (d *drill) catchUp() {
 		if s.code != 0 || done < len(d.syncers)*len(d.others(d.primary))*d.databases {
 			return fmt.Errorf("the links lag: %s", s)
 		}
-		if d.mesh {
-			return errors.Join(d.unconfirmedSkips(d.standby), d.unconfirmedSkips(d.third))
-		}
 		return nil
 	})
 	for _, c := range d.clusters() {
 		c.overrode = c.overrode && d.syncers[c.ID] == nil
 	}
-}
-
-// unconfirmedSkips returns an error while a cluster doesn't know that it has the rows which a relay got by a full sync
-// from the primary. The primary's next write or heartbeat tells it. Until then, failover counts them as missing.
-func (d *drill) unconfirmedSkips(c *cluster) error {
-	peer := client.Dial([]string{c.GRPC})
-	defer peer.Close()
-	for db := range d.databases {
-		places, err := peer.Places(d.ctx, database.Name("default", db))
-		if err != nil {
-			return err
-		}
-		for _, skipped := range client.SkippedIn(places) {
-			if skipped.Origin == d.primary.ID {
-				return fmt.Errorf("%s waits for %+v", c, skipped)
-			}
-		}
-	}
-	return nil
 }

@@ -87,8 +87,8 @@ func (d *drill) operate(by *operator, from, to *cluster, line string, trap *trap
 // its operator goes on with a copy of the files.
 func (r *run) dead() bool { return r.out.off.Load() }
 
-// finishOrKilled waits for the mishap of a run, or else for its success.
-func (d *drill) finishOrKilled(r *run) {
+// finishOrKilled waits for the mishap of a run, or else for its end.
+func (d *drill) finishOrKilled(r *run, codes ...int) {
 	d.await(5*time.Minute, func() error {
 		if r.running() && !r.dead() {
 			return fmt.Errorf("%s doesn't end", r.line)
@@ -96,7 +96,7 @@ func (d *drill) finishOrKilled(r *run) {
 		return nil
 	})
 	if !r.dead() {
-		d.finish(r.process)
+		d.finish(r.process, codes...)
 	}
 }
 

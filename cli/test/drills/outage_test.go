@@ -91,6 +91,11 @@ func (d *drill) stray(old *cluster) bool {
 	d.must(err)
 	s := state{written: d.next()}
 	s.set("", fmt.Sprint(value))
+	if was := d.unsent[n]; was.exists() || was.expireAt == 0 {
+		s.expireAt, s.prolonged = was.expireAt, was.prolonged
+	} else {
+		s.expire(0)
+	}
 	if _, unsent := d.unsent[n]; !unsent {
 		d.strayed[n] = s.written
 	}

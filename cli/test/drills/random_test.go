@@ -36,17 +36,21 @@ func TestDrills(t *testing.T) {
 			return k.Addr()
 		}
 	}
-	t.Run("topics across growths", func(t *testing.T) {
-		play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 1}}, (*drill).growWithTopics)
-	})
-	t.Run("death after the drain", func(t *testing.T) {
-		play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 1}}, (*drill).dieAfterDrain)
-	})
+	for name, scene := range map[string]func(*drill){
+		"topics across growths":        (*drill).growWithTopics,
+		"death after the drain":        (*drill).dieAfterDrain,
+		"switch back after the commit": (*drill).switchBackAfterCommit,
+		"growth before begin":          func(d *drill) { d.growWhileTopicsMove(d.primary, "begin") },
+		"growth before commit":         func(d *drill) { d.growWhileTopicsMove(d.standby, "commit") },
+		"growth before accept":         func(d *drill) { d.growWhileTopicsMove(d.standby, "accept") },
+		"overtaken drain":              (*drill).failBackAfterDrain,
+		"successor without a broker":   (*drill).takeOverWithoutBroker,
+		"doctor after a switch":        (*drill).askDoctorAfterSwitch,
+	} {
+		t.Run(name, func(t *testing.T) { play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 1}}, scene) })
+	}
 	t.Run("death after the commit", func(t *testing.T) {
 		play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 1}, failback: true}, (*drill).dieAfterCommit)
-	})
-	t.Run("switch back after the commit", func(t *testing.T) {
-		play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 1}}, (*drill).switchBackAfterCommit)
 	})
 	t.Run("two growths before the consumer", func(t *testing.T) {
 		play(t, 2, setup{broker: brokerOf(t), partitions: [2]int{2, 3}}, (*drill).growTwiceBeforeTheConsumer)
@@ -95,7 +99,6 @@ func (d *drill) atRandom() {
 		} else {
 			d.recoverAtRandom()
 		}
-		d.growths.topicsMove = false
 		d.changeUsers()
 		d.verify()
 		pass(pick(d, time.Second, shortLife+time.Second))
@@ -162,7 +165,8 @@ func (d *drill) recoverAtRandom() {
 		d.comeBack()
 		if d.failback { // lists that only the primary has changed may diverge too, so the runbook takes its side
 			d.failBack(answers{
-				forgotten: true, contested: d.standby.ID, diverged: d.primary.ID, stays: d.oneIn(2), kills: 2,
+				forgotten: true, contested: d.standby.ID, flushed: d.standby.ID, diverged: d.primary.ID,
+				stays: d.oneIn(2), kills: 2,
 			})
 			return
 		}
@@ -178,7 +182,11 @@ func (d *drill) recoverAtRandom() {
 func (d *drill) rejoinAtRandom() {
 	d.mayGrow(d.clusters()...)
 	if d.failback {
-		d.failBack(d.drawAnswers())
+		with := d.drawAnswers()
+		if with.truncated = d.padded; d.padded {
+			d.dropLog(d.standby)
+		}
+		d.failBack(with)
 		return
 	}
 	if d.listLoss() != "" && d.oneIn(2) {

@@ -17,10 +17,10 @@ var (
 	topics       = []topic{keptChanges, addedChanges, states}
 )
 
-func (d *drill) createTopics() {
+func (d *drill) createTopics(options string) {
 	for _, t := range topics {
 		d.run(fmt.Sprintf("zankv-cdc changefeed create -c %s %s --handover --nodes %s --sink-uri %s",
-			t.id, t.options, d.primary.GRPC, d.topic+t.id))
+			t.id, t.options+" "+options, d.primary.GRPC, d.topic+t.id))
 	}
 }
 
@@ -29,7 +29,9 @@ func (d *drill) createTopics() {
 func (d *drill) growAlike(grown *cluster) {
 	for _, c := range d.others(grown) {
 		if d.topic != "" && c.Partitions < grown.Partitions {
-			d.awaitImmovable(len(topics))
+			if !d.standbyHasTopics() {
+				d.awaitImmovable(len(topics))
+			}
 			d.finishSwitch(c)
 			c.Grow(d.T, grown.Partitions)
 			d.awaitImmovable(0)
@@ -37,9 +39,26 @@ func (d *drill) growAlike(grown *cluster) {
 	}
 }
 
-// readyTopics gives both clusters the same count before topics move, whatever the state of their links.
+// standbyHasTopics reports whether a switchover has left them there, because the counts differed.
+func (d *drill) standbyHasTopics() bool {
+	d.removeFenced()
+	return strings.Contains(d.run("zankv-cdc changefeed list --nodes "+d.standby.GRPC, 0, 1).String(), states.id)
+}
+
+// replaceTopics begins new topics after a failover that couldn't continue them, as it advises.
+func (d *drill) replaceTopics() {
+	if d.topic == "" || d.primary.Partitions == d.standby.Partitions && !d.standby.overrode {
+		d.Fatal("failover says that data is missing")
+	}
+	for _, t := range topics {
+		d.run("zankv-cdc changefeed remove -c "+t.id+" --nodes "+d.primary.GRPC, 0, 4)
+	}
+	d.publish("--from snapshot")
+}
+
+// readyTopics may give both clusters the same count before topics move, whatever the state of their links.
 func (d *drill) readyTopics() {
-	if d.growths.topicsMove = false; d.topic == "" {
+	if d.removeFenced(); d.topic == "" || d.oneIn(2) {
 		return
 	}
 	for _, c := range d.clusters() {
@@ -51,7 +70,6 @@ func (d *drill) readyTopics() {
 			}
 		}
 	}
-	d.growths.topicsMove = true
 }
 
 func (d *drill) awaitImmovable(want int) {
@@ -75,6 +93,9 @@ func (d *drill) verifyTopic() {
 			values := d.consume(t).values()
 			for _, n := range d.names() {
 				got, want := values[n.key], d.keys[n]
+				if !want.exists() {
+					want = state{}
+				}
 				if n.db == 0 && n.table() == "counter" && got != want.fields[""].value {
 					err = errors.Join(err, fmt.Errorf("topic %s has %s as %q, want %s", t.id, n, got, want))
 				}
@@ -107,6 +128,28 @@ func (d *drill) growWithTopics() {
 		d.Errorf("the topic that keeps its partitions has %d snapshots", n)
 	}
 	d.failOver()
+	d.work(30)
+	d.verifyTopic()
+}
+
+// growWhileTopicsMove grows one cluster while a switchover has stopped before one of its calls. The growth is refused,
+// or the topics go on in one of the clusters.
+func (d *drill) growWhileTopicsMove(c *cluster, call string) {
+	if d.topic == "" {
+		d.publish()
+	}
+	d.work(30)
+	d.switchWith(func(h *handover) {
+		h.onlyLocks = true
+		r := h.launch(d.ada, h.forward, &trap{mishap: suspend, from: `"kind":"` + call + `"`})
+		h.watch(r)
+		d.tryGrow(c, false)
+		r.host.Isolate(false)
+		if h.conclude(r, 0, 5); r.code != 0 { // its comparison can't follow the growth
+			d.wantSaid(r.String(), "namespace grew", "Clients can write to dc-a again")
+			h.repeat(d.ada)
+		}
+	})
 	d.work(30)
 	d.verifyTopic()
 }

@@ -13,10 +13,12 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/memnet"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/engine/mem"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
+	"github.com/zankv/zankv/cluster/partition"
 )
 
 // Namespace is the one that a cluster begins with.
@@ -40,9 +42,10 @@ type Cluster struct {
 	// AllowFullSync lets Grow go on although links are stopped or behind.
 	AllowFullSync bool
 
-	store   *memmeta.Store
-	nodes   []*node
-	clients []*redis.Client
+	retention partition.Retention
+	store     *memmeta.Store
+	nodes     []*node
+	clients   []*redis.Client
 }
 
 // Start starts the nodes that are down, and returns when all serve Namespace. They stop with the test at the latest.
@@ -80,6 +83,32 @@ func (c *Cluster) CreateNamespace(t *testing.T, name string) {
 	must(t, err)
 	must(t, admin.WaitReady(t.Context(), c.store, name))
 	c.awaitServing(t, name)
+}
+
+// DropLog restarts the cluster, and makes it truncate its log as far as it can.
+func (c *Cluster) DropLog(t *testing.T) {
+	for _, n := range c.nodes {
+		for _, e := range n.engines.Range {
+			_ = e.(*mem.Engine).Flush() // those of former partitions are closed
+		}
+	}
+	c.update(t, func(ns *meta.Namespace) { ns.RetainSeconds, ns.RetainBytes = 0, 0 })
+	c.Stop()
+	c.retention = partition.Retention{Age: 1, Bytes: 1, MaxBytes: 1}
+	c.Start(t)
+	c.retention = partition.Retention{}
+	must(t, wait.For(t.Context(), 11*time.Second))
+	c.update(t, func(ns *meta.Namespace) { ns.RetainSeconds, ns.RetainBytes = 24*3600, 64<<20 })
+}
+
+// SetPassword gives Namespace a password.
+func (c *Cluster) SetPassword(t *testing.T, password string) {
+	c.update(t, func(ns *meta.Namespace) { ns.Password = password })
+}
+
+func (c *Cluster) update(t *testing.T, change func(*meta.Namespace)) {
+	_, err := c.store.Update(t.Context(), Namespace, func(ns *meta.Namespace) error { change(ns); return nil })
+	must(t, err)
 }
 
 func (c *Cluster) awaitServing(t *testing.T, namespace string) {

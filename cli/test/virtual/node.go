@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -24,6 +25,7 @@ import (
 
 // node is one machine of a cluster.
 type node struct {
+	engines                                   sync.Map // by directory
 	host                                      *memnet.Host
 	dir                                       string
 	grpc, http, shared, bound, raft, sentinel string
@@ -78,10 +80,14 @@ func (n *node) options(t *testing.T, c *Cluster) datanode.Options {
 	sinks := sink.All(sink.Options{Cluster: c.ID, Nodes: []string{n.grpc}, Dial: []grpc.DialOption{dial.Option()}})
 	return datanode.Options{
 		ClusterID: c.ID, DataDir: n.dir, Advertise: "127.0.0.1", Version: "test", Listeners: ports, Meta: c.store,
-		OpenEngine: func(dir string) (engine.Engine, error) { return mem.Open(dir, mem.Options{Disk: c.Disk}) },
-		Logger:     cmp.Or(c.Logger, slog.New(slog.DiscardHandler)), Dial: dial, EngineName: "mem",
+		OpenEngine: func(dir string) (engine.Engine, error) {
+			e, err := mem.Open(dir, mem.Options{Disk: c.Disk})
+			n.engines.Store(dir, e)
+			return e, err
+		},
+		Logger: cmp.Or(c.Logger, slog.New(slog.DiscardHandler)), Dial: dial, EngineName: "mem",
 		Tick: tick, ElectionTicks: electionTicks,
-		Clock: n.now, ClockOffset: c.Clock,
+		Clock: n.now, ClockOffset: c.Clock, Retention: c.retention,
 		Memory:       memory.Parts{RowCache: rowCache, Changefeeds: 8 << 20},
 		LogDiskBytes: 1 << 30, LogSegmentBytes: 1 << 20, DiskSpace: testkit.EmptyDisk, StartClosed: c.StartClosed,
 		Changefeeds: datanode.Changefeeds{
