@@ -160,3 +160,39 @@ func TestPrintedCommandsKeepTheOptions(t *testing.T) {
 		}
 	})
 }
+
+func TestFailbackAsksAboutKeysWithoutTombstones(t *testing.T) {
+	play(t, 1, setup{}, func(d *drill) {
+		d.do("set deleted 1; hset trimmed f 1 g 1")
+		d.abandon(func() {})
+		d.do("del deleted; hdel trimmed f")
+		d.stop(d.standby)
+		d.forget()
+		d.night()
+		pass(time.Minute)
+		d.start(d.standby)
+		d.wantSaid(d.run(d.failbackLine(""), 3).String(), "written to 2 keys")
+		d.failbackWith("--contested dc-b")
+		d.wantSaid(d.do("exists deleted; hkeys trimmed"), "[0 [g]]")
+	})
+}
+
+// The third cluster has confirmed the deletion. Its tombstone would go while failback waits for a syncer.
+func TestFailbackHoldsTombstones(t *testing.T) {
+	play(t, 1, setup{mesh: true}, func(d *drill) {
+		d.do("set deleted 1")
+		d.work(20)
+		d.failOver()
+		d.do("del deleted")
+		pass(30 * time.Second)
+		d.forget()
+		d.comeBack()
+		p := d.failbackUntilLink("--contested dc-a --flushed dc-a --diverged dc-b")
+		for _, c := range d.clusters() {
+			pass(30 * time.Second)
+			d.link(c)
+		}
+		d.finish(p)
+		d.wantSaid(d.do("exists deleted"), "[0]")
+	})
+}

@@ -214,7 +214,7 @@ func (f *failback) answer(question said) {
 		f.Fatalf("the operator has no answer to %s: %s", question.Flag, question.Message)
 	case answer == byPlan:
 		f.applyPlan()
-	case question.Flag == "--contested" && f.oneIn(2): // a syncer that starts early mustn't decide
+	case question.Flag == "--contested" && !f.forgotten && f.oneIn(2): // a syncer that starts early mustn't decide
 		f.link(f.standby)
 		f.serveFor(5 * time.Second)
 	}

@@ -163,9 +163,11 @@ func (d *drill) recoverAtRandom() {
 	case 4:
 		d.forget()
 		d.comeBack()
-		if d.failback { // lists that only the primary has changed may diverge too, so the runbook takes its side
+		// With a third cluster the tombstones go at once, so the runbook rules the single steps out. Lists that only
+		// the primary has changed may diverge too, so it takes that side.
+		if b := d.primary.ID; d.failback || d.mesh {
 			d.failBack(answers{
-				forgotten: true, contested: d.standby.ID, flushed: d.standby.ID, diverged: d.primary.ID,
+				forgotten: true, contested: b, flushed: pick(d, b, d.standby.ID), diverged: b,
 				stays: d.oneIn(2), kills: 2,
 			})
 			return

@@ -114,6 +114,9 @@ func (r *Reach) Of(key []byte, cluster string) (Stream, bool) {
 // Forgotten returns the time (ns) up to which a removal of the key may have left no tombstone.
 func (r *Reach) Forgotten(key []byte) int64 { return r.forgotten[r.cut.PartitionOf(key)] }
 
+// Watermark is Forgotten for a partition.
+func (r *Reach) Watermark(partition uint32) int64 { return r.forgotten[partition] }
+
 // Knows reports whether changes of a cluster ever came.
 func (r *Reach) Knows(cluster string) bool { return r.cuts[cluster] != nil }
 

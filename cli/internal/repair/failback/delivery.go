@@ -24,12 +24,10 @@ type delivery struct {
 	// since is a time (ns) before the writes of B's clients, and last that of A's last unsent write.
 	since, last int64
 	way         *forecast.Link
-	log         *forecast.Log // nil if A's log lacks unsent writes, so that a full sync brings them
+	log         *forecast.Log // nil if a full sync brings the unsent writes
 	// due are the effects that prepare has yet to deal with.
 	due       []*forecast.Effect
 	deadlines deadlines
-	// remembers says that B keeps tombstones for A. Without them, a deletion makes no write of A void.
-	remembers bool
 }
 
 func (d *delivery) close() {
@@ -60,11 +58,16 @@ func (d *delivery) examine(ctx context.Context, b *backlog) (err error) {
 	if err := d.nameDelivered(ctx, d.database, d.since); err != nil {
 		return err
 	}
+	if !d.Switch.DryRun { // if B has forgotten A, it may drop the tombstones that make A's writes void
+		if err := d.link.Reverse().Register(ctx, d.Name, d.B.Cut().Partitions); err != nil {
+			return err
+		}
+	}
 	if d.way, err = forecast.Open(ctx, d.A, d.B, d.since); err != nil {
 		return err
 	}
 	l, listed := b.listed[d.Name]
-	if !listed {
+	if !listed || d.way.NeedsFullSync() {
 		return d.examineKeys(ctx)
 	}
 	if d.log, err = d.way.OpenLog(); err != nil {
@@ -216,12 +219,6 @@ func (d *delivery) prepare(ctx context.Context, last bool) error {
 	d.deadlines.add(delivered, now)
 	if err := d.saveB(ctx, delivered); err != nil {
 		return err
-	}
-	if len(kept)+len(expired) > 0 && !d.remembers {
-		if err := d.link.Reverse().Register(ctx, d.Name, d.B.Cut().Partitions); err != nil {
-			return err
-		}
-		d.remembers = true
 	}
 	if err := d.keep(ctx, kept); err != nil {
 		return err

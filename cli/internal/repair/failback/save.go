@@ -119,7 +119,7 @@ func (s *saving) ask() error {
 	}
 	if n := s.count(func(e *forecast.Effect) bool { return e.Flushes && !s.keeps(e) }); n > 0 && s.Flushed == "" {
 		return ask("--flushed", answers("--flushed", "delete the keys"), "%s has deleted %s that %s still has: by a "+
-			"flush, by prefix, or by commands that its log has dropped", a, term.Count(n, "key"), b)
+			"flush, by prefix, or by commands that no log tells", a, term.Count(n, "key"), b)
 	}
 	if n := s.count(func(e *forecast.Effect) bool { return e.Loses && !s.keeps(e) }); n > 0 && s.Contested == "" {
 		return ask("--contested", answers("--contested", "deliver the writes"), "the link from %s would overwrite, "+

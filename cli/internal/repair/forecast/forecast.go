@@ -23,6 +23,7 @@ import (
 type Link struct {
 	source, target *contents.Live
 	since          int64
+	reach          *contents.Reach // of the target
 	policy         conflict.Policy
 	// names numbers the clusters for all copies. Each partition has its own numbers.
 	names event.Names
@@ -40,11 +41,25 @@ func Open(ctx context.Context, source, target *contents.Live, since int64) (*Lin
 	if err != nil {
 		return nil, err
 	}
-	l := &Link{source, target, since, conflict.PolicyDefault, event.Names{"", source.Cluster(), target.Cluster()}}
+	l := &Link{source: source, target: target, since: since, policy: conflict.PolicyDefault}
+	l.names = event.Names{"", source.Cluster(), target.Cluster()}
+	if l.reach, err = target.Reach(ctx); err != nil {
+		return nil, err
+	}
 	if top.ConflictPolicy == meta.ConflictElement {
 		l.policy = conflict.PolicyElement
 	}
 	return l, nil
+}
+
+// NeedsFullSync reports whether the link will send rows, even if the source's log has all unsent writes.
+func (l *Link) NeedsFullSync() bool {
+	for stream, at := range l.reach.Times {
+		if stream.Cluster == l.source.Cluster() && (at == 0 || at < l.reach.Watermark(stream.To)) {
+			return true
+		}
+	}
+	return !l.reach.Knows(l.source.Cluster())
 }
 
 // byClients reports whether a write was made after the source had stopped being the primary, and not in it.
@@ -72,6 +87,9 @@ func (l *Link) each(ctx context.Context, keys [][]byte, deliver func(*trial) err
 			return err
 		}
 		t.effect.compare(before, t.key, time.Now().UnixMilli(), l.byClients)
+		if forgotten := l.reach.Forgotten(k.Key); l.reach.Replicates && forgotten >= l.since && t.effect.Changes {
+			t.effect.Loses = t.effect.Loses || t.key.mayRevive(before, forgotten)
+		}
 		all = append(all, t.effect)
 		return nil
 	})

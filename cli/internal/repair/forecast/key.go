@@ -107,3 +107,14 @@ func (k *key) sorted(existing, tombstones bool) (all []conflict.Element) {
 	}
 	return all
 }
+
+// mayRevive reports whether the key has gained content that is older than the tombstone watermark (ns). A client may
+// have deleted that, and no trace of it is left.
+func (k *key) mayRevive(before *key, watermark int64) bool {
+	for sub, e := range k.elements {
+		if e.Exists && e.Version.Time <= watermark && !before.elements[sub].Exists {
+			return true
+		}
+	}
+	return k.exists() && !before.exists() && k.meta.Version.Time <= watermark
+}
