@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -23,6 +24,8 @@ type cluster struct {
 	backedUp bool
 	// overrode says that it has grown with --allow-full-sync, and its links may not have caught up since.
 	overrode bool
+	// grown is the time of its last growth, and stopped that when its syncers were stopped for a failover.
+	grown, stopped time.Time
 	// successor is the target of its last switchover.
 	successor *cluster
 }

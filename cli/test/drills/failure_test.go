@@ -43,6 +43,7 @@ func (d *drill) stopSending() {
 		p.end()
 	}
 	pass(2 * d.delay) // their last heartbeats are still on the line
+	d.primary.stopped = time.Now()
 	d.cut()
 }
 
@@ -265,6 +266,7 @@ func (d *drill) chooseByConflicts() {
 
 // forget makes the survivors give up the dead cluster.
 func (d *drill) forget() {
+	d.growths.overridden = true
 	d.unlinkAll()
 	for _, c := range d.others(d.standby) {
 		there := strings.NewReplacer(d.primary.GRPC, c.GRPC, d.primary.HTTP, c.HTTP).Replace

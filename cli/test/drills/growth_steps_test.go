@@ -20,7 +20,8 @@ const (
 // growths is the part of a drill that grows clusters between and during its other steps.
 type growths struct {
 	oneIn int // of so many steps has a growth; 0 for none
-	// overridden and rebuilt say that an operator has ever allowed a full sync, or replaced a cluster.
+	// overridden and rebuilt say that an operator has ever allowed a full sync, also by forgetting a cluster, or has
+	// replaced one.
 	overridden, rebuilt bool
 }
 
@@ -83,6 +84,7 @@ func (d *drill) growSoon(c *cluster, within time.Duration) (grown func() bool) {
 		}
 		if len(obstacles) == 0 {
 			c.Partitions, c.overrode = 2*c.Partitions, c.overrode || c.AllowFullSync
+			c.grown = time.Now()
 			d.growths.overridden = d.growths.overridden || c.overrode
 		}
 		return len(obstacles) == 0

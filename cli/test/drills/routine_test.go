@@ -72,6 +72,7 @@ func (d *drill) grow(c *cluster) {
 	d.tell("%s grows to %d partitions", c, 2*c.Partitions)
 	d.finishSwitch(c)
 	c.Grow(d.T, 2*c.Partitions)
+	c.grown = time.Now()
 	d.work(20)
 	d.growAlike(c)
 	d.verify()

@@ -34,6 +34,7 @@ func (d *drill) growAlike(grown *cluster) {
 			}
 			d.finishSwitch(c)
 			c.Grow(d.T, grown.Partitions)
+			c.grown = time.Now()
 			d.awaitImmovable(0)
 		}
 	}
@@ -47,7 +48,8 @@ func (d *drill) standbyHasTopics() bool {
 
 // replaceTopics begins new topics after a failover that couldn't continue them, as it advises.
 func (d *drill) replaceTopics() {
-	if d.topic == "" || d.primary.Partitions == d.standby.Partitions && !d.standby.overrode {
+	noted := d.standby.stopped.Sub(d.standby.grown) > time.Minute // a link reports the count that often
+	if d.topic == "" || d.primary.Partitions == d.standby.Partitions && noted {
 		d.Fatal("failover says that data is missing")
 	}
 	for _, t := range topics {
