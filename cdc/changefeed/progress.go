@@ -65,6 +65,9 @@ type Progress struct {
 	// InSnapshot says that a snapshot in records of States was begun and isn't known to be durable.
 	// The next owner writes it again.
 	InSnapshot bool `json:"in_snapshot,omitempty"`
+	// Revision is the generation of the last Revision that the sink is in line with. 1 says that the changefeed
+	// has found its sink unused.
+	Revision uint64 `json:"revision,omitempty"`
 	// Leftovers says why readers of records of States may keep keys that are gone; "" if they don't.
 	// It stays until the sink is another one, or the checkpoint is set by hand.
 	Leftovers string `json:"leftovers,omitempty"`

@@ -25,6 +25,8 @@ type Target struct {
 	// sink's Resume.Store.
 	Acknowledged Reached
 	Store        string
+	// Redefined says that the sink's records of States may be those of a definition with another format.
+	Redefined bool
 	// Budget bounds the bytes that the writer holds. The writer counts in Meter.
 	Budget *Budget
 	Meter  *Meter

@@ -116,6 +116,8 @@ type Spec struct {
 	Handover bool `json:"handover,omitempty"`
 	// Takeover is set if another cluster began the sink's stream.
 	Takeover *Takeover `json:"takeover,omitempty"`
+	// Revisions are the last updates that have outdated records of States, oldest first.
+	Revisions []Revision `json:"revisions,omitempty"`
 	// Paused says that the user paused the changefeed.
 	Paused bool `json:"paused,omitempty"`
 	// Created is when the changefeed was defined, in ns since 1970. Generation grows with each

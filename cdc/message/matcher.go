@@ -85,8 +85,11 @@ func (f *Matcher) Match(m *event.Mutation, names event.Names) bool {
 	case m.Op == event.OpRange:
 		return f.inRange(m.Key, m.Value)
 	}
-	return f.table(m.Key) && f.key(m.Key)
+	return f.selects(m.Key)
 }
+
+// selects reports whether a key passes the tables and the patterns.
+func (f *Matcher) selects(key []byte) bool { return f.table(key) && f.key(key) }
 
 func (f *Matcher) origin(m *event.Mutation, names event.Names) bool {
 	if len(f.only)+len(f.not) == 0 {

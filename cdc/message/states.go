@@ -240,7 +240,7 @@ func (w *Writer) readStates(ctx context.Context, keys [][]byte, content bool) er
 	return w.copyStates(ctx, rows, keys, content)
 }
 
-// copyStates appends the records of readStates. Keys without a row are gone.
+// copyStates appends the records of readStates. Keys without a row are gone, and so are excluded ones.
 func (w *Writer) copyStates(ctx context.Context, rows changefeed.Rows, keys [][]byte, content bool) error {
 	at := rows.Base().Stamp
 	gone := func(n int) error {
@@ -271,7 +271,7 @@ func (w *Writer) copyStates(ctx context.Context, rows changefeed.Rows, keys [][]
 			if err := gone(below); err != nil {
 				return err
 			}
-			if found {
+			if found && w.carries(m.Key) {
 				keys = keys[1:]
 			}
 		}
@@ -404,15 +404,21 @@ func (w *Writer) beginStateSnapshot(ctx context.Context, base *changefeed.Base) 
 	return err
 }
 
-func (w *Writer) stateRows(ctx context.Context, ev *event.Event, names event.Names) error {
+func (w *Writer) stateRows(ctx context.Context, ev *event.Event) error {
 	for i := range ev.Mutations {
-		if m := &ev.Mutations[i]; w.matcher.Match(m, names) && !w.masks.drops(m.Key) {
-			if err := w.beginState(ctx, m, &w.snap.base, w.snap.time, true); err != nil {
-				return w.failUnless(ctx, err)
-			}
+		if err := w.snapshotRow(ctx, &ev.Mutations[i], &w.snap.base, w.snap.time); err != nil {
+			return w.failUnless(ctx, err)
 		}
 	}
 	return nil
+}
+
+// snapshotRow takes a row of a snapshot or a backfill.
+func (w *Writer) snapshotRow(ctx context.Context, m *event.Mutation, at *event.Stamp, time int64) error {
+	if !w.matcher.selects(m.Key) || w.masks.drops(m.Key) {
+		return nil
+	}
+	return w.beginState(ctx, m, at, time, true)
 }
 
 func (w *Writer) endStateSnapshot(ctx context.Context) error {

@@ -124,7 +124,7 @@ func (w *Writer) Rows(ctx context.Context, ev *event.Event, names event.Names) e
 		return w.misuse("rows of a snapshot that wasn't begun, or was broken off")
 	}
 	if w.states != nil {
-		err := w.stateRows(ctx, ev, names)
+		err := w.stateRows(ctx, ev)
 		w.linger()
 		return err
 	}

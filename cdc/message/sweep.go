@@ -31,21 +31,14 @@ func (w *Writer) listRecords(ctx context.Context) (Listing, error) {
 			return "the sink can't be read", nil
 		}, nil
 	}
-	if w.cur != nil && len(w.cur.Messages) > 0 {
-		if err := w.enqueueFull(ctx); err != nil {
-			return nil, err
-		}
-	}
-	for !w.idle() {
-		if err := w.wait(ctx); err != nil {
-			return nil, err
-		}
+	if err := w.Sync(ctx); err != nil {
+		return nil, err
 	}
 	return lister.List(ctx)
 }
 
-// sweep appends a removal for each key that has a value in the listing and doesn't exist. A key that
-// exists needs nothing: the snapshot or a later change gives it a record.
+// sweep appends a removal for each key that has a value in the listing and doesn't exist, or that the
+// definition excludes. Other keys need nothing: the snapshot or a later change gives them a record.
 //
 // The writer's progress stays before the cause until the sweep is done, so the next owner repeats one
 // that broke off. Keys are checked whenever too many are held. A key whose removal comes later in the

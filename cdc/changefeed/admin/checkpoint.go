@@ -51,7 +51,7 @@ func (s *Server) SetCheckpoint(ctx context.Context, r *adminpb.SetCheckpointRequ
 		return nil, err
 	}
 	for n, p := range found {
-		p.Gap = f.Progress[n].Gap
+		p.Gap, p.Revision = f.Progress[n].Gap, f.Progress[n].Revision
 		if err := s.opts.Registry.SetProgress(ctx, f.Spec.ID, n, p); err != nil {
 			return nil, named(err)
 		}

@@ -30,7 +30,7 @@ func specToPB(s *changefeed.Spec) *adminpb.Spec {
 		Records: string(s.Records), Schemas: s.Schemas, Large: string(s.Large), Partitioner: string(s.Partitioner), Masks: masksToPB(s.Masks),
 		OldValue: s.OldValue, PlainKeys: s.PlainKeys, Handover: s.Handover, Takeover: takeoverToPB(s.Takeover),
 		AllDatabases: s.AllDatabases, Parent: s.Parent, OnGap: string(s.OnGap), GapsAccepted: s.GapsAccepted,
-		OnGrowth: string(s.OnGrowth), Layout: s.Layout,
+		OnGrowth: string(s.OnGrowth), Layout: s.Layout, Revisions: revisionsToPB(s.Revisions),
 	}
 }
 
@@ -46,7 +46,26 @@ func specFromPB(s *adminpb.Spec) changefeed.Spec {
 		AllDatabases: s.GetAllDatabases(), Parent: s.GetParent(),
 		OnGap: changefeed.OnGap(s.GetOnGap()), GapsAccepted: s.GetGapsAccepted(),
 		OnGrowth: changefeed.OnGrowth(s.GetOnGrowth()), Layout: s.GetLayout(),
+		Revisions: revisionsFromPB(s.GetRevisions()),
 	}
+}
+
+func revisionsToPB(revisions []changefeed.Revision) (all []*adminpb.Revision) {
+	for i, r := range revisions {
+		if all = append(all, &adminpb.Revision{Generation: r.Generation}); r.Before != nil {
+			all[i].Before = filterToPB(r.Before)
+		}
+	}
+	return all
+}
+
+func revisionsFromPB(revisions []*adminpb.Revision) (all []changefeed.Revision) {
+	for i, r := range revisions {
+		if all = append(all, changefeed.Revision{Generation: r.GetGeneration()}); r.GetBefore() != nil {
+			all[i].Before = new(filterFromPB(r.Before))
+		}
+	}
+	return all
 }
 
 func takeoverToPB(t *changefeed.Takeover) *adminpb.Takeover {
@@ -138,7 +157,7 @@ func progressToPB(p *changefeed.Progress) *adminpb.Progress {
 	pb := &adminpb.Progress{
 		Position: positionToPB(p.Position), Chain: p.Chain[:], Time: p.Time, Forced: p.Forced,
 		State: string(p.State), Generation: p.Generation, Owner: p.Owner, Epoch: p.Epoch, Updated: p.Updated, Figures: figuresToPB(&p.Figures),
-		History: uint64(p.History),
+		History: uint64(p.History), Revision: p.Revision,
 	}
 	if g := p.Gap; g != nil {
 		pb.Gap = &adminpb.Gap{After: positionToPB(g.After), From: g.From, Through: positionToPB(g.Through), Until: g.Until,
@@ -154,7 +173,7 @@ func progressFromPB(pb *adminpb.Progress) (changefeed.Progress, error) {
 	p := changefeed.Progress{
 		Position: positionFromPB(pb.Position), Time: pb.Time, Forced: pb.Forced,
 		State: changefeed.State(pb.State), Generation: pb.Generation, Owner: pb.Owner, Epoch: pb.Epoch, Updated: pb.Updated,
-		Figures: figuresFromPB(pb.GetFigures()), History: event.History(pb.History),
+		Figures: figuresFromPB(pb.GetFigures()), History: event.History(pb.History), Revision: pb.Revision,
 	}
 	if copy(p.Chain[:], pb.Chain) != len(pb.Chain) || len(pb.Chain) != len(p.Chain) {
 		return p, fmt.Errorf("chain of %d bytes, want %d", len(pb.Chain), len(p.Chain))

@@ -73,7 +73,7 @@ func (s *Server) Register(g grpc.ServiceRegistrar) { adminpb.RegisterChangefeeds
 // Create implements the service.
 func (s *Server) Create(ctx context.Context, r *adminpb.CreateRequest) (*adminpb.Changefeed, error) {
 	spec := specFromPB(r.GetSpec())
-	spec.Created, spec.Generation, spec.Parent = s.now().UnixNano(), 0, ""
+	spec.Created, spec.Generation, spec.Parent, spec.Revisions = s.now().UnixNano(), 0, "", nil
 	if spec.AllDatabases {
 		if changefeed.NamesPartitions(spec.From) {
 			return nil, failure(Invalid, "changefeed %s: all databases: the start %.40q is valid in one database "+
@@ -264,6 +264,10 @@ func (s *Server) Update(ctx context.Context, r *adminpb.UpdateRequest) (*adminpb
 		if next.Runner == old.Runner && old.Runner == old.FittingRunner() {
 			next.Runner = next.FittingRunner() // another topic may need it
 		}
+		if err := refuseFormat(&old, &next); err != nil {
+			return old, err
+		}
+		next.Revise(&old)
 		if beside != "" && !old.Paused && !r.GetRestart() {
 			return next, failure(NotPaused, "changefeed %s: %s can be changed only while it is paused: pause it, change it, resume it", old.ID, beside)
 		}

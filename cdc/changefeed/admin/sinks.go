@@ -112,6 +112,17 @@ func (s *Server) refuseShared(spec *changefeed.Spec) error {
 	return nil
 }
 
+// refuseFormat returns an *Error if an update changes the format of a topic's records of state.
+func refuseFormat(old, next *changefeed.Spec) error {
+	before, _, _ := strings.Cut(old.SinkURI, "?")
+	after, _, _ := strings.Cut(next.SinkURI, "?")
+	if next.Records != changefeed.States || !next.Keyed() || next.Format == old.Format || before != after {
+		return nil
+	}
+	return failure(Invalid, "changefeed %s: another format gives state records other keys, so they wouldn't "+
+		"replace those in the topic: also name a new topic with --sink-uri", old.ID)
+}
+
 func isWebhook(uri string) bool {
 	return strings.HasPrefix(uri, "http://") || strings.HasPrefix(uri, "https://")
 }

@@ -87,6 +87,7 @@ func (w *worker) attempt() error {
 		Spec: w.spec, Cluster: w.o.Source.Cluster(), Partition: w.partition, Partitions: partitions, Epoch: w.claim.Epoch(),
 		Rewind: before.Forced, Budget: w.o.Budget, Meter: &w.meter, States: a.states, Owned: w.owns,
 		Leftovers: a.leftovers, Acknowledged: acknowledged(&before), Store: before.Store, Lineage: ofStream,
+		Redefined: redefined(w.spec, &before),
 	})
 	if err != nil {
 		return ended(read, asError(err))
@@ -140,6 +141,10 @@ func (a *attempt) run(before *changefeed.Progress) error {
 	if a.decides = r.Decides; !r.Decides && !(s.rewind && s.snapshot) && !s.grown {
 		a.sinkHistory = cmp.Or(r.History, s.at.History)
 	}
+	work, err := a.planRework(&s, before)
+	if err != nil {
+		return err
+	}
 	a.w.begin(&s, a.writer, before.Position)
 	if a.begins = s.first || s.grown; s.snapshot {
 		switch {
@@ -152,6 +157,11 @@ func (a *attempt) run(before *changefeed.Progress) error {
 			a.w.setLost("the sink ends within a snapshot, which is written again")
 		}
 		if err := a.snapshot(); err != nil {
+			return a.end(err)
+		}
+	}
+	if work != nil {
+		if err := work.finish(); err != nil {
 			return a.end(err)
 		}
 	}

@@ -56,7 +56,7 @@ func (w *worker) saveDue(p *changefeed.Progress, now time.Time) bool {
 	case k.savedAt.IsZero(), p.State != k.saved.State, p.Forced != k.saved.Forced, p.Began != k.saved.Began:
 		return true
 	case p.InSnapshot != k.saved.InSnapshot, p.Leftovers != k.saved.Leftovers, p.Store != k.saved.Store,
-		p.Gap != k.saved.Gap, p.Room != k.saved.Room:
+		p.Gap != k.saved.Gap, p.Room != k.saved.Room, p.Revision != k.saved.Revision:
 		return true
 	case p.State == changefeed.Warning && (p.Trouble.Code != k.saved.Trouble.Code || p.Trouble.Code == changefeed.CodeRegistry):
 		return true

@@ -24,6 +24,8 @@ type topic struct {
 	parts   map[uint32]*topicPart
 	delay   time.Duration
 	failing func(partition uint32, epoch uint64, what string) error
+
+	batchBytes int
 }
 
 type topicPart struct {
@@ -57,6 +59,7 @@ func (s *topic) Open(ctx context.Context, t changefeed.Target) (changefeed.Write
 	}
 	p.epoch = t.Epoch
 	o := message.Options{Target: t, Appender: &topicAppender{s: s, partition: t.Partition, epoch: t.Epoch}}
+	o.BatchBytes = s.batchBytes
 	if n := len(p.messages); n > 0 {
 		o.Tail.Last = p.messages[n-1]
 	}

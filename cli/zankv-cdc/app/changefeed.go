@@ -233,7 +233,8 @@ func removeCommand() *cli.Command {
 		Usage:     "remove a changefeed and its checkpoints; the sink's content stays",
 		UsageText: "zankv-cdc changefeed remove [--nodes HOST:GRPC[,…]] -c ID [--no-confirm] [--json]",
 		Description: `Asks for confirmation on a terminal; elsewhere it needs --no-confirm. The nodes stop keeping
-the log for the changefeed. A new changefeed with the same id and sink continues where the sink ends.
+the log for the changefeed. A new changefeed with the same id and sink continues where the sink ends. With state
+records, it writes a snapshot first.
 
 Example:
    zankv-cdc changefeed remove --nodes 10.0.0.1:12382 -c orders --no-confirm`,

@@ -225,6 +225,8 @@ func masks(c *cli.Context) (all []changefeed.Mask) {
 
 const updateDescription = `Only the given options change; any of --table, --key, --op and --origin replaces the whole filter. The workers then restart from their
 checkpoints; a new sink first gets a snapshot of the state. --sink-uri, --from and --format can only be changed while the changefeed is paused.
+With state records, the sink gets the keys that a new filter adds, and loses those that it excludes. In Kafka, another
+--format needs a new topic.
 Asks for confirmation on a terminal; elsewhere it needs --no-confirm.
 
 Examples:

@@ -124,6 +124,7 @@ func layoutOf(spec *changefeed.Spec, ns *meta.Namespace, feeds []changefeed.Spec
 func portable(s changefeed.Spec) changefeed.Spec {
 	s.SinkURI, s.Archive = changefeed.ListedURI(s.SinkURI), changefeed.ListedURI(s.Archive)
 	s.MaskKey, s.FromDatabases, s.Created, s.Generation, s.GapsAccepted = nil, nil, 0, 0, 0
+	s.Revisions = nil
 	if t := s.Takeover; t != nil {
 		s.Takeover = &changefeed.Takeover{Founder: t.Founder, Turn: t.Turn}
 	}

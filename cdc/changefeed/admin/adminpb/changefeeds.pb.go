@@ -110,6 +110,7 @@ type Spec struct {
 	GapsAccepted   int64                  `protobuf:"varint,26,opt,name=gaps_accepted,json=gapsAccepted,proto3" json:"gaps_accepted,omitempty"`
 	OnGrowth       string                 `protobuf:"bytes,27,opt,name=on_growth,json=onGrowth,proto3" json:"on_growth,omitempty"`                                                        // keep or add; empty: nobody has chosen
 	Layout         map[string]uint32      `protobuf:"bytes,28,rep,name=layout,proto3" json:"layout,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // Create ignores it without a takeover
+	Revisions      []*Revision            `protobuf:"bytes,29,rep,name=revisions,proto3" json:"revisions,omitempty"`                                                                      // set by the server
 	AllDatabases   bool                   `protobuf:"varint,40,opt,name=all_databases,json=allDatabases,proto3" json:"all_databases,omitempty"`                                           // the cluster keeps a child changefeed for each further database
 	Parent         string                 `protobuf:"bytes,41,opt,name=parent,proto3" json:"parent,omitempty"`                                                                            // set by the server: the changefeed that this one is a child of
 	unknownFields  protoimpl.UnknownFields
@@ -342,6 +343,13 @@ func (x *Spec) GetLayout() map[string]uint32 {
 	return nil
 }
 
+func (x *Spec) GetRevisions() []*Revision {
+	if x != nil {
+		return x.Revisions
+	}
+	return nil
+}
+
 func (x *Spec) GetAllDatabases() bool {
 	if x != nil {
 		return x.AllDatabases
@@ -356,6 +364,59 @@ func (x *Spec) GetParent() string {
 	return ""
 }
 
+// Revision is changefeed.Revision.
+type Revision struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Generation    uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
+	Before        *Filter                `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Revision) Reset() {
+	*x = Revision{}
+	mi := &file_changefeeds_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Revision) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Revision) ProtoMessage() {}
+
+func (x *Revision) ProtoReflect() protoreflect.Message {
+	mi := &file_changefeeds_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Revision.ProtoReflect.Descriptor instead.
+func (*Revision) Descriptor() ([]byte, []int) {
+	return file_changefeeds_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Revision) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *Revision) GetBefore() *Filter {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
 // Takeover is changefeed.Takeover.
 type Takeover struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -368,7 +429,7 @@ type Takeover struct {
 
 func (x *Takeover) Reset() {
 	*x = Takeover{}
-	mi := &file_changefeeds_proto_msgTypes[2]
+	mi := &file_changefeeds_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -380,7 +441,7 @@ func (x *Takeover) String() string {
 func (*Takeover) ProtoMessage() {}
 
 func (x *Takeover) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[2]
+	mi := &file_changefeeds_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -393,7 +454,7 @@ func (x *Takeover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Takeover.ProtoReflect.Descriptor instead.
 func (*Takeover) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{2}
+	return file_changefeeds_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Takeover) GetFounder() string {
@@ -429,7 +490,7 @@ type Mask struct {
 
 func (x *Mask) Reset() {
 	*x = Mask{}
-	mi := &file_changefeeds_proto_msgTypes[3]
+	mi := &file_changefeeds_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -441,7 +502,7 @@ func (x *Mask) String() string {
 func (*Mask) ProtoMessage() {}
 
 func (x *Mask) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[3]
+	mi := &file_changefeeds_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -454,7 +515,7 @@ func (x *Mask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mask.ProtoReflect.Descriptor instead.
 func (*Mask) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{3}
+	return file_changefeeds_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Mask) GetPath() string {
@@ -490,7 +551,7 @@ type Filter struct {
 
 func (x *Filter) Reset() {
 	*x = Filter{}
-	mi := &file_changefeeds_proto_msgTypes[4]
+	mi := &file_changefeeds_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -502,7 +563,7 @@ func (x *Filter) String() string {
 func (*Filter) ProtoMessage() {}
 
 func (x *Filter) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[4]
+	mi := &file_changefeeds_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -515,7 +576,7 @@ func (x *Filter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Filter.ProtoReflect.Descriptor instead.
 func (*Filter) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{4}
+	return file_changefeeds_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Filter) GetTables() []string {
@@ -560,7 +621,7 @@ type Changefeed struct {
 
 func (x *Changefeed) Reset() {
 	*x = Changefeed{}
-	mi := &file_changefeeds_proto_msgTypes[5]
+	mi := &file_changefeeds_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -572,7 +633,7 @@ func (x *Changefeed) String() string {
 func (*Changefeed) ProtoMessage() {}
 
 func (x *Changefeed) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[5]
+	mi := &file_changefeeds_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -585,7 +646,7 @@ func (x *Changefeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Changefeed.ProtoReflect.Descriptor instead.
 func (*Changefeed) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{5}
+	return file_changefeeds_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Changefeed) GetSpec() *Spec {
@@ -635,7 +696,7 @@ type Partition struct {
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_changefeeds_proto_msgTypes[6]
+	mi := &file_changefeeds_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -647,7 +708,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[6]
+	mi := &file_changefeeds_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -660,7 +721,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{6}
+	return file_changefeeds_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Partition) GetNumber() uint32 {
@@ -707,13 +768,14 @@ type Progress struct {
 	Figures       *Figures               `protobuf:"bytes,11,opt,name=figures,proto3" json:"figures,omitempty"`
 	History       uint64                 `protobuf:"fixed64,12,opt,name=history,proto3" json:"history,omitempty"` // of position; zero: unknown
 	Gap           *Gap                   `protobuf:"bytes,13,opt,name=gap,proto3" json:"gap,omitempty"`
+	Revision      uint64                 `protobuf:"varint,14,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_changefeeds_proto_msgTypes[7]
+	mi := &file_changefeeds_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -725,7 +787,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[7]
+	mi := &file_changefeeds_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -738,7 +800,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{7}
+	return file_changefeeds_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Progress) GetPosition() *Position {
@@ -832,6 +894,13 @@ func (x *Progress) GetGap() *Gap {
 	return nil
 }
 
+func (x *Progress) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
 // Gap is changefeed.Gap.
 type Gap struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -848,7 +917,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_changefeeds_proto_msgTypes[8]
+	mi := &file_changefeeds_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -860,7 +929,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[8]
+	mi := &file_changefeeds_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -873,7 +942,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{8}
+	return file_changefeeds_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Gap) GetAfter() *Position {
@@ -938,7 +1007,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_changefeeds_proto_msgTypes[9]
+	mi := &file_changefeeds_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -950,7 +1019,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[9]
+	mi := &file_changefeeds_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -963,7 +1032,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{9}
+	return file_changefeeds_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Trouble) GetStage() string {
@@ -1026,7 +1095,7 @@ type Figures struct {
 
 func (x *Figures) Reset() {
 	*x = Figures{}
-	mi := &file_changefeeds_proto_msgTypes[10]
+	mi := &file_changefeeds_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1038,7 +1107,7 @@ func (x *Figures) String() string {
 func (*Figures) ProtoMessage() {}
 
 func (x *Figures) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[10]
+	mi := &file_changefeeds_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1051,7 +1120,7 @@ func (x *Figures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figures.ProtoReflect.Descriptor instead.
 func (*Figures) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{10}
+	return file_changefeeds_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Figures) GetLagEntries() uint64 {
@@ -1182,7 +1251,7 @@ type CreateRequest struct {
 
 func (x *CreateRequest) Reset() {
 	*x = CreateRequest{}
-	mi := &file_changefeeds_proto_msgTypes[11]
+	mi := &file_changefeeds_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1194,7 +1263,7 @@ func (x *CreateRequest) String() string {
 func (*CreateRequest) ProtoMessage() {}
 
 func (x *CreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[11]
+	mi := &file_changefeeds_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1207,7 +1276,7 @@ func (x *CreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateRequest.ProtoReflect.Descriptor instead.
 func (*CreateRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{11}
+	return file_changefeeds_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CreateRequest) GetSpec() *Spec {
@@ -1249,7 +1318,7 @@ type UpdateRequest struct {
 
 func (x *UpdateRequest) Reset() {
 	*x = UpdateRequest{}
-	mi := &file_changefeeds_proto_msgTypes[12]
+	mi := &file_changefeeds_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1261,7 +1330,7 @@ func (x *UpdateRequest) String() string {
 func (*UpdateRequest) ProtoMessage() {}
 
 func (x *UpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[12]
+	mi := &file_changefeeds_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1274,7 +1343,7 @@ func (x *UpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRequest.ProtoReflect.Descriptor instead.
 func (*UpdateRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{12}
+	return file_changefeeds_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UpdateRequest) GetId() string {
@@ -1413,7 +1482,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_changefeeds_proto_msgTypes[13]
+	mi := &file_changefeeds_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1425,7 +1494,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[13]
+	mi := &file_changefeeds_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1438,7 +1507,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{13}
+	return file_changefeeds_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PauseRequest) GetId() string {
@@ -1465,7 +1534,7 @@ type ResumeRequest struct {
 
 func (x *ResumeRequest) Reset() {
 	*x = ResumeRequest{}
-	mi := &file_changefeeds_proto_msgTypes[14]
+	mi := &file_changefeeds_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1477,7 +1546,7 @@ func (x *ResumeRequest) String() string {
 func (*ResumeRequest) ProtoMessage() {}
 
 func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[14]
+	mi := &file_changefeeds_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1490,7 +1559,7 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{14}
+	return file_changefeeds_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ResumeRequest) GetId() string {
@@ -1516,7 +1585,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_changefeeds_proto_msgTypes[15]
+	mi := &file_changefeeds_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1528,7 +1597,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[15]
+	mi := &file_changefeeds_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1541,7 +1610,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{15}
+	return file_changefeeds_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RemoveRequest) GetId() string {
@@ -1559,7 +1628,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_changefeeds_proto_msgTypes[16]
+	mi := &file_changefeeds_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1571,7 +1640,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[16]
+	mi := &file_changefeeds_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1584,7 +1653,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{16}
+	return file_changefeeds_proto_rawDescGZIP(), []int{17}
 }
 
 type ListRequest struct {
@@ -1596,7 +1665,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_changefeeds_proto_msgTypes[17]
+	mi := &file_changefeeds_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1608,7 +1677,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[17]
+	mi := &file_changefeeds_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1621,7 +1690,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{17}
+	return file_changefeeds_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListRequest) GetNamespace() string {
@@ -1640,7 +1709,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_changefeeds_proto_msgTypes[18]
+	mi := &file_changefeeds_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1652,7 +1721,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[18]
+	mi := &file_changefeeds_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1665,7 +1734,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{18}
+	return file_changefeeds_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListResponse) GetChangefeeds() []*Changefeed {
@@ -1684,7 +1753,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_changefeeds_proto_msgTypes[19]
+	mi := &file_changefeeds_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1696,7 +1765,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[19]
+	mi := &file_changefeeds_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1709,7 +1778,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{19}
+	return file_changefeeds_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *GetRequest) GetId() string {
@@ -1734,7 +1803,7 @@ type SetCheckpointRequest struct {
 
 func (x *SetCheckpointRequest) Reset() {
 	*x = SetCheckpointRequest{}
-	mi := &file_changefeeds_proto_msgTypes[20]
+	mi := &file_changefeeds_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1746,7 +1815,7 @@ func (x *SetCheckpointRequest) String() string {
 func (*SetCheckpointRequest) ProtoMessage() {}
 
 func (x *SetCheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[20]
+	mi := &file_changefeeds_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1759,7 +1828,7 @@ func (x *SetCheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCheckpointRequest.ProtoReflect.Descriptor instead.
 func (*SetCheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{20}
+	return file_changefeeds_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SetCheckpointRequest) GetId() string {
@@ -1797,7 +1866,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\x11changefeeds.proto\x12\x13zankv.changefeed.v1\"4\n" +
 	"\bPosition\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\xe5\a\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\xa2\b\n" +
 	"\x04Spec\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x19\n" +
@@ -1830,12 +1899,18 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\x06on_gap\x18\x19 \x01(\tR\x05onGap\x12#\n" +
 	"\rgaps_accepted\x18\x1a \x01(\x03R\fgapsAccepted\x12\x1b\n" +
 	"\ton_growth\x18\x1b \x01(\tR\bonGrowth\x12=\n" +
-	"\x06layout\x18\x1c \x03(\v2%.zankv.changefeed.v1.Spec.LayoutEntryR\x06layout\x12#\n" +
+	"\x06layout\x18\x1c \x03(\v2%.zankv.changefeed.v1.Spec.LayoutEntryR\x06layout\x12;\n" +
+	"\trevisions\x18\x1d \x03(\v2\x1d.zankv.changefeed.v1.RevisionR\trevisions\x12#\n" +
 	"\rall_databases\x18( \x01(\bR\fallDatabases\x12\x16\n" +
 	"\x06parent\x18) \x01(\tR\x06parent\x1a9\n" +
 	"\vLayoutEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xb2\x01\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"_\n" +
+	"\bRevision\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x01 \x01(\x04R\n" +
+	"generation\x123\n" +
+	"\x06before\x18\x02 \x01(\v2\x1b.zankv.changefeed.v1.FilterR\x06before\"\xb2\x01\n" +
 	"\bTakeover\x12\x18\n" +
 	"\afounder\x18\x01 \x01(\tR\afounder\x12\x12\n" +
 	"\x04turn\x18\x02 \x01(\x04R\x04turn\x12>\n" +
@@ -1867,7 +1942,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\bprogress\x18\x02 \x01(\v2\x1d.zankv.changefeed.v1.ProgressR\bprogress\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\x12\x1f\n" +
 	"\vowner_epoch\x18\x04 \x01(\x04R\n" +
-	"ownerEpoch\"\xb9\x03\n" +
+	"ownerEpoch\"\xd5\x03\n" +
 	"\bProgress\x129\n" +
 	"\bposition\x18\x01 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\bposition\x12\x14\n" +
 	"\x05chain\x18\x02 \x01(\fR\x05chain\x12\x12\n" +
@@ -1884,7 +1959,8 @@ const file_changefeeds_proto_rawDesc = "" +
 	" \x01(\x03R\aupdated\x126\n" +
 	"\afigures\x18\v \x01(\v2\x1c.zankv.changefeed.v1.FiguresR\afigures\x12\x18\n" +
 	"\ahistory\x18\f \x01(\x06R\ahistory\x12*\n" +
-	"\x03gap\x18\r \x01(\v2\x18.zankv.changefeed.v1.GapR\x03gap\"\x87\x02\n" +
+	"\x03gap\x18\r \x01(\v2\x18.zankv.changefeed.v1.GapR\x03gap\x12\x1a\n" +
+	"\brevision\x18\x0e \x01(\x04R\brevision\"\x87\x02\n" +
 	"\x03Gap\x123\n" +
 	"\x05after\x18\x01 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\x05after\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x03R\x04from\x127\n" +
@@ -2013,72 +2089,75 @@ func file_changefeeds_proto_rawDescGZIP() []byte {
 	return file_changefeeds_proto_rawDescData
 }
 
-var file_changefeeds_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_changefeeds_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_changefeeds_proto_goTypes = []any{
 	(*Position)(nil),             // 0: zankv.changefeed.v1.Position
 	(*Spec)(nil),                 // 1: zankv.changefeed.v1.Spec
-	(*Takeover)(nil),             // 2: zankv.changefeed.v1.Takeover
-	(*Mask)(nil),                 // 3: zankv.changefeed.v1.Mask
-	(*Filter)(nil),               // 4: zankv.changefeed.v1.Filter
-	(*Changefeed)(nil),           // 5: zankv.changefeed.v1.Changefeed
-	(*Partition)(nil),            // 6: zankv.changefeed.v1.Partition
-	(*Progress)(nil),             // 7: zankv.changefeed.v1.Progress
-	(*Gap)(nil),                  // 8: zankv.changefeed.v1.Gap
-	(*Trouble)(nil),              // 9: zankv.changefeed.v1.Trouble
-	(*Figures)(nil),              // 10: zankv.changefeed.v1.Figures
-	(*CreateRequest)(nil),        // 11: zankv.changefeed.v1.CreateRequest
-	(*UpdateRequest)(nil),        // 12: zankv.changefeed.v1.UpdateRequest
-	(*PauseRequest)(nil),         // 13: zankv.changefeed.v1.PauseRequest
-	(*ResumeRequest)(nil),        // 14: zankv.changefeed.v1.ResumeRequest
-	(*RemoveRequest)(nil),        // 15: zankv.changefeed.v1.RemoveRequest
-	(*RemoveResponse)(nil),       // 16: zankv.changefeed.v1.RemoveResponse
-	(*ListRequest)(nil),          // 17: zankv.changefeed.v1.ListRequest
-	(*ListResponse)(nil),         // 18: zankv.changefeed.v1.ListResponse
-	(*GetRequest)(nil),           // 19: zankv.changefeed.v1.GetRequest
-	(*SetCheckpointRequest)(nil), // 20: zankv.changefeed.v1.SetCheckpointRequest
-	nil,                          // 21: zankv.changefeed.v1.Spec.LayoutEntry
-	nil,                          // 22: zankv.changefeed.v1.Takeover.AfterEntry
+	(*Revision)(nil),             // 2: zankv.changefeed.v1.Revision
+	(*Takeover)(nil),             // 3: zankv.changefeed.v1.Takeover
+	(*Mask)(nil),                 // 4: zankv.changefeed.v1.Mask
+	(*Filter)(nil),               // 5: zankv.changefeed.v1.Filter
+	(*Changefeed)(nil),           // 6: zankv.changefeed.v1.Changefeed
+	(*Partition)(nil),            // 7: zankv.changefeed.v1.Partition
+	(*Progress)(nil),             // 8: zankv.changefeed.v1.Progress
+	(*Gap)(nil),                  // 9: zankv.changefeed.v1.Gap
+	(*Trouble)(nil),              // 10: zankv.changefeed.v1.Trouble
+	(*Figures)(nil),              // 11: zankv.changefeed.v1.Figures
+	(*CreateRequest)(nil),        // 12: zankv.changefeed.v1.CreateRequest
+	(*UpdateRequest)(nil),        // 13: zankv.changefeed.v1.UpdateRequest
+	(*PauseRequest)(nil),         // 14: zankv.changefeed.v1.PauseRequest
+	(*ResumeRequest)(nil),        // 15: zankv.changefeed.v1.ResumeRequest
+	(*RemoveRequest)(nil),        // 16: zankv.changefeed.v1.RemoveRequest
+	(*RemoveResponse)(nil),       // 17: zankv.changefeed.v1.RemoveResponse
+	(*ListRequest)(nil),          // 18: zankv.changefeed.v1.ListRequest
+	(*ListResponse)(nil),         // 19: zankv.changefeed.v1.ListResponse
+	(*GetRequest)(nil),           // 20: zankv.changefeed.v1.GetRequest
+	(*SetCheckpointRequest)(nil), // 21: zankv.changefeed.v1.SetCheckpointRequest
+	nil,                          // 22: zankv.changefeed.v1.Spec.LayoutEntry
+	nil,                          // 23: zankv.changefeed.v1.Takeover.AfterEntry
 }
 var file_changefeeds_proto_depIdxs = []int32{
-	4,  // 0: zankv.changefeed.v1.Spec.filter:type_name -> zankv.changefeed.v1.Filter
-	3,  // 1: zankv.changefeed.v1.Spec.masks:type_name -> zankv.changefeed.v1.Mask
-	2,  // 2: zankv.changefeed.v1.Spec.takeover:type_name -> zankv.changefeed.v1.Takeover
-	21, // 3: zankv.changefeed.v1.Spec.layout:type_name -> zankv.changefeed.v1.Spec.LayoutEntry
-	22, // 4: zankv.changefeed.v1.Takeover.after:type_name -> zankv.changefeed.v1.Takeover.AfterEntry
-	1,  // 5: zankv.changefeed.v1.Changefeed.spec:type_name -> zankv.changefeed.v1.Spec
-	6,  // 6: zankv.changefeed.v1.Changefeed.begun:type_name -> zankv.changefeed.v1.Partition
-	7,  // 7: zankv.changefeed.v1.Partition.progress:type_name -> zankv.changefeed.v1.Progress
-	0,  // 8: zankv.changefeed.v1.Progress.position:type_name -> zankv.changefeed.v1.Position
-	9,  // 9: zankv.changefeed.v1.Progress.trouble:type_name -> zankv.changefeed.v1.Trouble
-	10, // 10: zankv.changefeed.v1.Progress.figures:type_name -> zankv.changefeed.v1.Figures
-	8,  // 11: zankv.changefeed.v1.Progress.gap:type_name -> zankv.changefeed.v1.Gap
-	0,  // 12: zankv.changefeed.v1.Gap.after:type_name -> zankv.changefeed.v1.Position
-	0,  // 13: zankv.changefeed.v1.Gap.through:type_name -> zankv.changefeed.v1.Position
-	0,  // 14: zankv.changefeed.v1.Gap.last_after:type_name -> zankv.changefeed.v1.Position
-	1,  // 15: zankv.changefeed.v1.CreateRequest.spec:type_name -> zankv.changefeed.v1.Spec
-	4,  // 16: zankv.changefeed.v1.UpdateRequest.filter:type_name -> zankv.changefeed.v1.Filter
-	5,  // 17: zankv.changefeed.v1.ListResponse.changefeeds:type_name -> zankv.changefeed.v1.Changefeed
-	11, // 18: zankv.changefeed.v1.Changefeeds.Create:input_type -> zankv.changefeed.v1.CreateRequest
-	12, // 19: zankv.changefeed.v1.Changefeeds.Update:input_type -> zankv.changefeed.v1.UpdateRequest
-	13, // 20: zankv.changefeed.v1.Changefeeds.Pause:input_type -> zankv.changefeed.v1.PauseRequest
-	14, // 21: zankv.changefeed.v1.Changefeeds.Resume:input_type -> zankv.changefeed.v1.ResumeRequest
-	15, // 22: zankv.changefeed.v1.Changefeeds.Remove:input_type -> zankv.changefeed.v1.RemoveRequest
-	17, // 23: zankv.changefeed.v1.Changefeeds.List:input_type -> zankv.changefeed.v1.ListRequest
-	19, // 24: zankv.changefeed.v1.Changefeeds.Get:input_type -> zankv.changefeed.v1.GetRequest
-	20, // 25: zankv.changefeed.v1.Changefeeds.SetCheckpoint:input_type -> zankv.changefeed.v1.SetCheckpointRequest
-	5,  // 26: zankv.changefeed.v1.Changefeeds.Create:output_type -> zankv.changefeed.v1.Changefeed
-	5,  // 27: zankv.changefeed.v1.Changefeeds.Update:output_type -> zankv.changefeed.v1.Changefeed
-	5,  // 28: zankv.changefeed.v1.Changefeeds.Pause:output_type -> zankv.changefeed.v1.Changefeed
-	5,  // 29: zankv.changefeed.v1.Changefeeds.Resume:output_type -> zankv.changefeed.v1.Changefeed
-	16, // 30: zankv.changefeed.v1.Changefeeds.Remove:output_type -> zankv.changefeed.v1.RemoveResponse
-	18, // 31: zankv.changefeed.v1.Changefeeds.List:output_type -> zankv.changefeed.v1.ListResponse
-	5,  // 32: zankv.changefeed.v1.Changefeeds.Get:output_type -> zankv.changefeed.v1.Changefeed
-	5,  // 33: zankv.changefeed.v1.Changefeeds.SetCheckpoint:output_type -> zankv.changefeed.v1.Changefeed
-	26, // [26:34] is the sub-list for method output_type
-	18, // [18:26] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	5,  // 0: zankv.changefeed.v1.Spec.filter:type_name -> zankv.changefeed.v1.Filter
+	4,  // 1: zankv.changefeed.v1.Spec.masks:type_name -> zankv.changefeed.v1.Mask
+	3,  // 2: zankv.changefeed.v1.Spec.takeover:type_name -> zankv.changefeed.v1.Takeover
+	22, // 3: zankv.changefeed.v1.Spec.layout:type_name -> zankv.changefeed.v1.Spec.LayoutEntry
+	2,  // 4: zankv.changefeed.v1.Spec.revisions:type_name -> zankv.changefeed.v1.Revision
+	5,  // 5: zankv.changefeed.v1.Revision.before:type_name -> zankv.changefeed.v1.Filter
+	23, // 6: zankv.changefeed.v1.Takeover.after:type_name -> zankv.changefeed.v1.Takeover.AfterEntry
+	1,  // 7: zankv.changefeed.v1.Changefeed.spec:type_name -> zankv.changefeed.v1.Spec
+	7,  // 8: zankv.changefeed.v1.Changefeed.begun:type_name -> zankv.changefeed.v1.Partition
+	8,  // 9: zankv.changefeed.v1.Partition.progress:type_name -> zankv.changefeed.v1.Progress
+	0,  // 10: zankv.changefeed.v1.Progress.position:type_name -> zankv.changefeed.v1.Position
+	10, // 11: zankv.changefeed.v1.Progress.trouble:type_name -> zankv.changefeed.v1.Trouble
+	11, // 12: zankv.changefeed.v1.Progress.figures:type_name -> zankv.changefeed.v1.Figures
+	9,  // 13: zankv.changefeed.v1.Progress.gap:type_name -> zankv.changefeed.v1.Gap
+	0,  // 14: zankv.changefeed.v1.Gap.after:type_name -> zankv.changefeed.v1.Position
+	0,  // 15: zankv.changefeed.v1.Gap.through:type_name -> zankv.changefeed.v1.Position
+	0,  // 16: zankv.changefeed.v1.Gap.last_after:type_name -> zankv.changefeed.v1.Position
+	1,  // 17: zankv.changefeed.v1.CreateRequest.spec:type_name -> zankv.changefeed.v1.Spec
+	5,  // 18: zankv.changefeed.v1.UpdateRequest.filter:type_name -> zankv.changefeed.v1.Filter
+	6,  // 19: zankv.changefeed.v1.ListResponse.changefeeds:type_name -> zankv.changefeed.v1.Changefeed
+	12, // 20: zankv.changefeed.v1.Changefeeds.Create:input_type -> zankv.changefeed.v1.CreateRequest
+	13, // 21: zankv.changefeed.v1.Changefeeds.Update:input_type -> zankv.changefeed.v1.UpdateRequest
+	14, // 22: zankv.changefeed.v1.Changefeeds.Pause:input_type -> zankv.changefeed.v1.PauseRequest
+	15, // 23: zankv.changefeed.v1.Changefeeds.Resume:input_type -> zankv.changefeed.v1.ResumeRequest
+	16, // 24: zankv.changefeed.v1.Changefeeds.Remove:input_type -> zankv.changefeed.v1.RemoveRequest
+	18, // 25: zankv.changefeed.v1.Changefeeds.List:input_type -> zankv.changefeed.v1.ListRequest
+	20, // 26: zankv.changefeed.v1.Changefeeds.Get:input_type -> zankv.changefeed.v1.GetRequest
+	21, // 27: zankv.changefeed.v1.Changefeeds.SetCheckpoint:input_type -> zankv.changefeed.v1.SetCheckpointRequest
+	6,  // 28: zankv.changefeed.v1.Changefeeds.Create:output_type -> zankv.changefeed.v1.Changefeed
+	6,  // 29: zankv.changefeed.v1.Changefeeds.Update:output_type -> zankv.changefeed.v1.Changefeed
+	6,  // 30: zankv.changefeed.v1.Changefeeds.Pause:output_type -> zankv.changefeed.v1.Changefeed
+	6,  // 31: zankv.changefeed.v1.Changefeeds.Resume:output_type -> zankv.changefeed.v1.Changefeed
+	17, // 32: zankv.changefeed.v1.Changefeeds.Remove:output_type -> zankv.changefeed.v1.RemoveResponse
+	19, // 33: zankv.changefeed.v1.Changefeeds.List:output_type -> zankv.changefeed.v1.ListResponse
+	6,  // 34: zankv.changefeed.v1.Changefeeds.Get:output_type -> zankv.changefeed.v1.Changefeed
+	6,  // 35: zankv.changefeed.v1.Changefeeds.SetCheckpoint:output_type -> zankv.changefeed.v1.Changefeed
+	28, // [28:36] is the sub-list for method output_type
+	20, // [20:28] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_changefeeds_proto_init() }
@@ -2086,14 +2165,14 @@ func file_changefeeds_proto_init() {
 	if File_changefeeds_proto != nil {
 		return
 	}
-	file_changefeeds_proto_msgTypes[12].OneofWrappers = []any{}
+	file_changefeeds_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_changefeeds_proto_rawDesc), len(file_changefeeds_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -20,6 +20,9 @@ func Query(w io.Writer, s *Status, now time.Time, databases ...Database) error {
 	var b strings.Builder
 	definition(&b, s, withChildren(standing.State(s, all), databases))
 	summary(&b, standing.Total(all), s)
+	if n := backfilling(s); n > 0 {
+		line(&b, "backfill", "the sink doesn't fit the updated definition yet in %s", term.Count(n, "partition"))
+	}
 	Databases(&b, &s.Spec, databases)
 	b.WriteByte('\n')
 	partitions(&b, all)
@@ -189,6 +192,16 @@ func summary(b *strings.Builder, t standing.Totals, s *Status) {
 	}
 	line(b, "lag", "%s, %s, %s%s", term.Count(t.LagEntries, "entry"), bytesize.Text(t.LagBytes), term.Seconds(t.LagSeconds), eta(t))
 	line(b, "rate", "%s events/s, %s/s; %s; %s buffered", term.Rate(t.EventsPerSecond), bytesize.Text(t.BytesPerSecond), term.Count(t.Retries, "retry"), bytesize.Text(t.Buffered))
+}
+
+// backfilling returns the number of partitions that haven't caught up with an update.
+func backfilling(s *Status) (partitions uint32) {
+	for n := range s.Partitions {
+		if s.Spec.Rework(new(s.Progress[n])) != nil {
+			partitions++
+		}
+	}
+	return partitions
 }
 
 // eta says when the lag will be gone. It is "" for a lag under 1 s, because each batch causes one.

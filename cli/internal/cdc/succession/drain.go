@@ -115,7 +115,11 @@ func isStale(err error) bool {
 func behind(family []admin.Status, ends map[string][]event.Position) string {
 	for _, s := range family {
 		for n, end := range ends[s.Spec.Namespace] {
-			if p := s.Progress[uint32(n)]; p.InSnapshot || p.Position.Compare(end) < 0 {
+			p := s.Progress[uint32(n)]
+			if s.Spec.Rework(&p) != nil {
+				return fmt.Sprintf("partition %d of changefeed %s hasn't finished an update's backfill", n, s.Spec.ID)
+			}
+			if p.InSnapshot || p.Position.Compare(end) < 0 {
 				return fmt.Sprintf("partition %d of changefeed %s is at %s, and its last change at %s",
 					n, s.Spec.ID, p.Position, end)
 			}
