@@ -122,6 +122,11 @@ func (l *listing) read(ctx context.Context, visit func(*message.Message) error) 
 }
 
 func (l *listing) partition(ctx context.Context, at place, end int64, visit func(*message.Message) error) error {
+	if l.sink.config.byTable() { // another changefeed may write other tables with the same template
+		if t, err := l.peek(ctx, at); err != nil || t.other != "" {
+			return err
+		}
+	}
 	c := batchReader{cluster: l.sink.cluster, topic: at.topic, partition: at.partition}
 	defer c.close()
 	first, err := c.first(ctx)

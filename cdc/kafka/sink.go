@@ -76,6 +76,12 @@ func (s *Sink) Check(ctx context.Context, cluster, namespace string, partitions 
 	if err := s.checkTopic(ctx, cluster, namespace, partitions); err != nil {
 		return err
 	}
+	if s.spec != nil {
+		grown := cmp.Or(s.spec.Layout[namespace], partitions) != partitions
+		if err := s.checkReuse(ctx, s.spec, cluster, grown); err != nil {
+			return err
+		}
+	}
 	return s.cluster.checkCoordinator(ctx)
 }
 
@@ -124,6 +130,11 @@ func (s *Sink) Close() error { return s.cluster.Close() }
 
 // Open takes over a partition. stream.takeOver explains why no earlier owner can write after that.
 func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer, error) {
+	if t.Redefined {
+		if err := s.checkReuse(ctx, t.Spec, t.Cluster, t.Lineage != nil); err != nil {
+			return nil, err
+		}
+	}
 	if s.byKey || s.config.byTable() || s.config.HeartbeatTopic != "" || pinned(&t) && !shares(&t) {
 		return s.openSpread(ctx, t)
 	}

@@ -95,6 +95,7 @@ const (
 	nsFeedLife     = "feedlife"
 	nsFeedResume   = "feedresume"
 	nsFeedState    = "feedstate"
+	nsRedefined    = "redefined"
 	nsUsers        = "users"
 )
 
@@ -106,7 +107,9 @@ var (
 		c, err := processes.Start(context.Background(), processes.Options{
 			Binaries: built, Dir: sharedDir, Nodes: 3, Partitions: 4, Replicas: 3, Namespace: "default",
 			Configure: steadyLeaders,
-			Further:   []string{nsConformance2, nsConformance3, nsConformance4, nsScan, nsFlush, nsMurmur, nsQuorum, nsSecret, nsNoForward, nsTail, nsTypes, nsStream, nsTables, nsFeeds, nsFeedContent, nsFeedLife, nsFeedResume, nsFeedState, nsUsers},
+			Further: []string{nsConformance2, nsConformance3, nsConformance4, nsScan, nsFlush,
+				nsMurmur, nsQuorum, nsSecret, nsNoForward, nsTail, nsTypes, nsStream, nsTables,
+				nsFeeds, nsFeedContent, nsFeedLife, nsFeedResume, nsFeedState, nsUsers, nsRedefined},
 		})
 		if err != nil {
 			return nil, err
