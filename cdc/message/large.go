@@ -28,6 +28,7 @@ func (w *Writer) appendMutation(ctx context.Context, m *Message, key []byte, mut
 	if w.large == changefeed.Fail {
 		return w.tooLarge(mutation.Key, uint64(size), m.Position)
 	}
+	w.meter.TooLarge.Add(1)
 	line := event.Line{Seq: m.Seq, Of: m.Of, Time: m.Time, Mutation: *mutation, Check: event.DigestOf(mutation, names, &w.scratch),
 		Large: event.Large{Bytes: uint64(size), Read: w.large == changefeed.Reference},
 		Stamp: event.Stamp{Cluster: w.target.Cluster, Namespace: w.target.Spec.Namespace, Partition: w.target.Partition, History: m.History,

@@ -336,6 +336,7 @@ func (w *Writer) endState(ctx context.Context) error {
 		if w.large == changefeed.Fail {
 			return w.tooLarge(r.Key, uint64(max(size, r.bytes)), r.At.Position)
 		}
+		w.meter.TooLarge.Add(1)
 		r.Content = event.AppendLargeState(nil, r.Key, r.kind)
 		if w.large == changefeed.Reference {
 			r.Content = append(event.AppendRead(r.Content[:len(r.Content)-1], r.kind, r.Key), '}')
