@@ -8,6 +8,8 @@ type Meter struct {
 	Events, Mutations, Filtered, Messages, Bytes, Retries, Snapshots atomic.Uint64
 	// TooLarge counts the records that say too_large in place of a value.
 	TooLarge atomic.Uint64
+	// MaskMatches becomes Progress.MaskMatches. It is nil if nobody counts.
+	MaskMatches *[]atomic.Uint64
 	// Buffered is the number of bytes that the writer holds and that aren't durable yet.
 	Buffered atomic.Int64
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 )
 
@@ -35,6 +36,8 @@ type Mask struct {
 	// Path is the pattern of a key, a colon and the pattern of a field, both in the syntax of KEYS.
 	// A key that matches the whole Path is hidden, too.
 	Path string `json:"path"`
+	// Field is the end of Path that is the field's pattern, if that has a colon. Otherwise it is empty.
+	Field string `json:"field,omitempty"`
 	// Drop leaves out the field, or the key. Otherwise Text replaces the value, or if that is
 	// empty, a hash of the value with MaskKey.
 	Drop bool   `json:"drop,omitempty"`
@@ -77,6 +80,7 @@ func (s *Spec) FittingRunner() string {
 		{"plain-keys", s.PlainKeys}, {"tables", s.ByTable()}, {"heartbeats", s.HeartbeatsApart()},
 		{"state-lines", s.Records == States && !s.Keyed()}, {"takeover", s.Takeover != nil}, {"on-gap", s.OnGap == GapFail},
 		{"layout", s.OnGrowth == KeepPartitions || len(s.Layout) > 0},
+		{"mask-fields", slices.ContainsFunc(s.Masks, func(m Mask) bool { return m.Field != "" })},
 	} {
 		if o.set {
 			options = append(options, o.name)
@@ -170,8 +174,32 @@ func (s *Spec) validateLarge() error {
 	return nil
 }
 
+// ParseMask reads PATTERN:FIELD, which =TEXT may follow unless the mask drops. After a backslash, a colon or an
+// equals sign is a part of a pattern.
+func ParseMask(text string, drop bool) Mask {
+	m, colon := Mask{Path: text, Drop: drop}, -1
+	for i := 0; i < len(m.Path); i++ {
+		switch c := text[i]; {
+		case c == '\\':
+			i++
+		case c == ':':
+			colon = i
+		case c == '=' && !drop:
+			m.Path, m.Text = text[:i], text[i+1:]
+		}
+	}
+	if field := m.Path[colon+1:]; colon >= 0 && strings.Contains(field, ":") {
+		m.Field = field
+	}
+	return m
+}
+
 // Cut returns the two patterns in Path.
 func (m *Mask) Cut() (key, field string, ok bool) {
+	if m.Field != "" {
+		key, ok = strings.CutSuffix(m.Path, ":"+m.Field)
+		return key, m.Field, ok
+	}
 	i := strings.LastIndexByte(m.Path, ':')
 	if i < 0 {
 		return "", "", false

@@ -79,3 +79,19 @@ func TestFittingRunner(t *testing.T) {
 		}
 	}
 }
+
+func TestParseMask(t *testing.T) {
+	for text, want := range map[string][4]string{
+		`u:*:a:b=x:y=z`: {"u:*:a", "b", "x:y=z", "nodes:masks"},
+		`u\:*:a\=b`:     {`u\:*`, `a\=b`, "", "nodes:masks"},
+		`u:\\:b`:        {`u:\\`, "b", "", "nodes:masks"},
+		`u:*:a\:b\:=x`:  {"u:*", `a\:b\:`, "x", "nodes:masks+mask-fields"},
+	} {
+		m := changefeed.ParseMask(text, false)
+		key, field, _ := m.Cut()
+		spec := changefeed.Spec{Masks: []changefeed.Mask{m}}
+		if got := [4]string{key, field, m.Text, spec.FittingRunner()}; got != want {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+}

@@ -8,6 +8,9 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 )
 
+// PrefixOpener is OpenPrefix for one partition.
+type PrefixOpener func(prefix string) (Rows, error)
+
 // OpenPrefix opens a snapshot of the keys that begin with a prefix. It sets want.AfterKey.
 func OpenPrefix(ctx context.Context, s Source, namespace string, partition uint32, prefix string, want Want,
 ) (Rows, error) {

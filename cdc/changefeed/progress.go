@@ -73,6 +73,8 @@ type Progress struct {
 	Leftovers string `json:"leftovers,omitempty"`
 	// Gap is the last loss of changes, or nil. Spec.OpenGap tells whether it still counts.
 	Gap *Gap `json:"gap,omitempty"`
+	// MaskMatches says how often each of Spec.Masks has hidden something. Each owner continues the counts.
+	MaskMatches []uint64 `json:"mask_matches,omitempty"`
 
 	// Partitions is the count that the owner has found if it differs from what its process knew, and otherwise 0.
 	Partitions uint32 `json:"partitions,omitempty"`

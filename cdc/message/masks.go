@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"sync/atomic"
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
@@ -22,6 +23,22 @@ type masks struct {
 type maskRule struct {
 	changefeed.Mask
 	path, key, field []byte // patterns
+	// matches counts the hidden fields, and the rows of keys that are hidden as a whole.
+	matches *atomic.Uint64
+}
+
+func newMaskRule(m changefeed.Mask) maskRule {
+	key, field, _ := m.Cut()
+	return maskRule{m, []byte(m.Path), []byte(key), []byte(field), new(atomic.Uint64)}
+}
+
+// match reports whether a name matches one of the rule's patterns, and counts that.
+func (r *maskRule) match(pattern, name []byte) bool {
+	ok := glob.Selects(pattern, name)
+	if ok {
+		r.matches.Add(1)
+	}
+	return ok
 }
 
 func compileMasks(spec *changefeed.Spec) (*masks, error) {
@@ -30,15 +47,25 @@ func compileMasks(spec *changefeed.Spec) (*masks, error) {
 	}
 	s := &masks{secret: spec.MaskKey}
 	for _, m := range spec.Masks {
-		key, field, ok := m.Cut()
+		_, _, ok := m.Cut()
 		if !ok || len(s.secret) == 0 || spec.Records != changefeed.States {
 			return nil, &changefeed.Error{Stage: changefeed.StageDecode, Code: changefeed.CodeDefinition, Final: true,
 				What: "the changefeed can't hide " + m.Path, Action: "remove the changefeed and create it again",
 				Err: errors.New("its definition lacks the secret, a colon in the path, or records of state")}
 		}
-		s.rules = append(s.rules, maskRule{m, []byte(m.Path), []byte(key), []byte(field)})
+		s.rules = append(s.rules, newMaskRule(m))
 	}
 	return s, nil
+}
+
+// countIn has the rules count their matches in a meter.
+func (s *masks) countIn(meter *changefeed.Meter) {
+	if s == nil || meter.MaskMatches == nil {
+		return
+	}
+	for i := range s.rules {
+		s.rules[i].matches = &(*meter.MaskMatches)[i]
+	}
 }
 
 // drops reports whether a rule leaves the whole key out.
@@ -47,7 +74,7 @@ func (s *masks) drops(key []byte) bool {
 		return false
 	}
 	for i := range s.rules {
-		if r := &s.rules[i]; r.Drop && glob.Selects(r.path, key) {
+		if r := &s.rules[i]; r.Drop && r.match(r.path, key) {
 			return true
 		}
 	}
@@ -61,7 +88,7 @@ func (s *masks) hide(m *event.Mutation) *event.Mutation {
 	}
 	for i := range s.rules {
 		switch r := &s.rules[i]; {
-		case glob.Selects(r.path, m.Key):
+		case r.match(r.path, m.Key):
 			m = s.hideAll(r, m)
 		case glob.Selects(r.key, m.Key):
 			m = s.hideFields(r, m)
@@ -118,7 +145,7 @@ func (s *masks) hideFields(r *maskRule, m *event.Mutation) *event.Mutation {
 		out := *m
 		out.Elements = make([]event.Element, 0, len(m.Elements))
 		for _, e := range m.Elements {
-			match := glob.Selects(r.field, e.Sub)
+			match := r.match(r.field, e.Sub)
 			if match && !r.Drop {
 				e.Value = s.hidden(r, e.Value)
 			}
@@ -143,7 +170,7 @@ func (s *masks) hideEntries(r *maskRule, m *event.Mutation, field []byte) *event
 			_, texts := event.StreamRow(e.Sub, e.Value)
 			e.Value = nil
 			for ; len(texts) >= 2; texts = texts[2:] {
-				value, match := texts[1], glob.Selects(field, texts[0])
+				value, match := texts[1], r.match(field, texts[0])
 				if match && r.Drop {
 					continue
 				}
@@ -166,7 +193,7 @@ func (s *masks) hideMembers(r *maskRule, m *event.Mutation) *event.Mutation {
 	}
 	for name, value := range members {
 		switch {
-		case !glob.Selects(r.field, []byte(name)):
+		case !r.match(r.field, []byte(name)):
 		case r.Drop:
 			delete(members, name)
 		default:

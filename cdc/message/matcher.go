@@ -39,11 +39,7 @@ type pattern struct{ glob, prefix []byte }
 func Compile(f changefeed.Filter, cluster string) (*Matcher, error) {
 	m := &Matcher{all: f.IsZero(), cluster: cluster, anyOp: len(f.Ops) == 0, tables: setOf(f.Tables), only: map[string]bool{}, not: map[string]bool{}}
 	for _, p := range f.Keys {
-		prefix := p
-		if i := strings.IndexAny(p, `*?[\`); i >= 0 {
-			prefix = p[:i]
-		}
-		m.patterns = append(m.patterns, pattern{[]byte(p), []byte(prefix)})
+		m.patterns = append(m.patterns, pattern{[]byte(p), []byte(literalPrefix(p))})
 	}
 	for _, name := range f.Ops {
 		if !event.IsOp(strings.TrimPrefix(name, "!")) {
@@ -65,6 +61,14 @@ func Compile(f changefeed.Filter, cluster string) (*Matcher, error) {
 		}
 	}
 	return m, nil
+}
+
+// literalPrefix returns a prefix of all names that match a pattern.
+func literalPrefix(pattern string) string {
+	if i := strings.IndexAny(pattern, `*?[\`); i >= 0 {
+		return pattern[:i]
+	}
+	return pattern
 }
 
 func setOf(names []string) map[string]bool {

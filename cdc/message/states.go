@@ -416,7 +416,7 @@ func (w *Writer) stateRows(ctx context.Context, ev *event.Event) error {
 
 // snapshotRow takes a row of a snapshot or a backfill.
 func (w *Writer) snapshotRow(ctx context.Context, m *event.Mutation, at *event.Stamp, time int64) error {
-	if !w.matcher.selects(m.Key) || w.masks.drops(m.Key) {
+	if !w.carries(m.Key) {
 		return nil
 	}
 	return w.beginState(ctx, m, at, time, true)

@@ -175,6 +175,7 @@ func newWriter(o Options) (*Writer, error) {
 	}
 	w.mu.durable = w.reached
 	w.setDefaults()
+	w.masks.countIn(w.meter)
 	w.share = w.target.Budget.Join()
 	w.limit.rate.PerSecond, w.lingers = spec.BandwidthBytes, o.Linger
 	w.meter.Linger.Store(int64(o.Linger))

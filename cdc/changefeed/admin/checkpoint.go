@@ -51,7 +51,8 @@ func (s *Server) SetCheckpoint(ctx context.Context, r *adminpb.SetCheckpointRequ
 		return nil, err
 	}
 	for n, p := range found {
-		p.Gap, p.Revision = f.Progress[n].Gap, f.Progress[n].Revision
+		was := f.Progress[n]
+		p.Gap, p.Revision, p.MaskMatches = was.Gap, was.Revision, was.MaskMatches
 		if err := s.opts.Registry.SetProgress(ctx, f.Spec.ID, n, p); err != nil {
 			return nil, named(err)
 		}

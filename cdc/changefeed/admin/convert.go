@@ -20,6 +20,8 @@ type Status struct {
 	State      changefeed.State
 	// SinkProblem is why a new changefeed's sink couldn't be used, or "".
 	SinkProblem string
+	// Warnings name the masks of a new or updated changefeed that may hide nothing.
+	Warnings []string
 }
 
 func specToPB(s *changefeed.Spec) *adminpb.Spec {
@@ -84,14 +86,14 @@ func takeoverFromPB(t *adminpb.Takeover) *changefeed.Takeover {
 
 func masksToPB(masks []changefeed.Mask) (all []*adminpb.Mask) {
 	for _, m := range masks {
-		all = append(all, &adminpb.Mask{Path: m.Path, Drop: m.Drop, Text: m.Text})
+		all = append(all, &adminpb.Mask{Path: m.Path, Field: m.Field, Drop: m.Drop, Text: m.Text})
 	}
 	return all
 }
 
 func masksFromPB(masks []*adminpb.Mask) (all []changefeed.Mask) {
 	for _, m := range masks {
-		all = append(all, changefeed.Mask{Path: m.GetPath(), Drop: m.GetDrop(), Text: m.GetText()})
+		all = append(all, changefeed.Mask{Path: m.GetPath(), Field: m.GetField(), Drop: m.GetDrop(), Text: m.GetText()})
 	}
 	return all
 }
@@ -127,7 +129,7 @@ func statusToPB(s *Status) *adminpb.Changefeed {
 
 func statusFromPB(pb *adminpb.Changefeed) (Status, error) {
 	s := Status{Partitions: pb.GetPartitions(), State: changefeed.State(pb.GetState()), SinkProblem: pb.GetSinkProblem()}
-	s.Spec = specFromPB(pb.GetSpec())
+	s.Spec, s.Warnings = specFromPB(pb.GetSpec()), pb.GetWarnings()
 	s.Progress, s.Owners = map[uint32]changefeed.Progress{}, map[uint32]changefeed.Owner{}
 	for _, p := range pb.GetBegun() {
 		if p.Owner != "" {
@@ -157,7 +159,7 @@ func progressToPB(p *changefeed.Progress) *adminpb.Progress {
 	pb := &adminpb.Progress{
 		Position: positionToPB(p.Position), Chain: p.Chain[:], Time: p.Time, Forced: p.Forced,
 		State: string(p.State), Generation: p.Generation, Owner: p.Owner, Epoch: p.Epoch, Updated: p.Updated, Figures: figuresToPB(&p.Figures),
-		History: uint64(p.History), Revision: p.Revision,
+		History: uint64(p.History), Revision: p.Revision, MaskMatches: p.MaskMatches,
 	}
 	if g := p.Gap; g != nil {
 		pb.Gap = &adminpb.Gap{After: positionToPB(g.After), From: g.From, Through: positionToPB(g.Through), Until: g.Until,
@@ -174,6 +176,7 @@ func progressFromPB(pb *adminpb.Progress) (changefeed.Progress, error) {
 		Position: positionFromPB(pb.Position), Time: pb.Time, Forced: pb.Forced,
 		State: changefeed.State(pb.State), Generation: pb.Generation, Owner: pb.Owner, Epoch: pb.Epoch, Updated: pb.Updated,
 		Figures: figuresFromPB(pb.GetFigures()), History: event.History(pb.History), Revision: pb.Revision,
+		MaskMatches: pb.MaskMatches,
 	}
 	if copy(p.Chain[:], pb.Chain) != len(pb.Chain) || len(pb.Chain) != len(p.Chain) {
 		return p, fmt.Errorf("chain of %d bytes, want %d", len(pb.Chain), len(p.Chain))

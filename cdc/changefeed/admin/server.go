@@ -38,6 +38,8 @@ type Options struct {
 	Sinks map[string]func(ctx context.Context, s *changefeed.Spec) error
 	// Open opens the sinks by scheme, to try a new changefeed's. nil: they aren't tried.
 	Open map[string]worker.OpenSink
+	// TryMask is message.TryMask. nil: masks aren't tried.
+	TryMask func(context.Context, changefeed.Filter, changefeed.Mask, changefeed.PrefixOpener) (bool, error)
 	// MayTry reports whether a call may make this node connect to a sink. nil: all may.
 	MayTry func(ctx context.Context) bool
 	// MayUse returns an error if a call may not use the namespace of the changefeed that it has found. It may be nil.
@@ -90,6 +92,10 @@ func (s *Server) Create(ctx context.Context, r *adminpb.CreateRequest) (*adminpb
 	if err != nil {
 		return nil, err
 	}
+	var warnings []string
+	if r.GetSpec().GetTakeover().GetTurn() == 0 { // a switch between clusters doesn't wait for that
+		warnings = tryMasks(ctx, &s.opts, &spec)
+	}
 	spec.Generation = 1
 	if err := s.opts.Registry.Create(ctx, spec); err != nil {
 		return nil, named(err)
@@ -100,7 +106,7 @@ func (s *Server) Create(ctx context.Context, r *adminpb.CreateRequest) (*adminpb
 	if err != nil {
 		return nil, err
 	}
-	pb.SinkProblem = sinkProblem
+	pb.SinkProblem, pb.Warnings = sinkProblem, warnings
 	return pb, nil
 }
 
@@ -249,7 +255,7 @@ func (s *Server) Get(ctx context.Context, r *adminpb.GetRequest) (*adminpb.Chang
 
 // Update implements the service.
 func (s *Server) Update(ctx context.Context, r *adminpb.UpdateRequest) (*adminpb.Changefeed, error) {
-	return s.change(ctx, r.GetId(), r.GetGeneration(), func(old changefeed.Spec) (changefeed.Spec, error) {
+	decide := func(old changefeed.Spec) (changefeed.Spec, error) {
 		if err := refuseChild(&old, "update"); err != nil {
 			return old, err
 		}
@@ -281,7 +287,12 @@ func (s *Server) Update(ctx context.Context, r *adminpb.UpdateRequest) (*adminpb
 			_, err = s.admitSink(ctx, &look)
 		}
 		return next, err
-	})
+	}
+	pb, err := s.change(ctx, r.GetId(), r.GetGeneration(), decide)
+	if err == nil && (r.Filter != nil || r.AllDatabases != nil) {
+		pb.Warnings = tryMasks(ctx, &s.opts, new(specFromPB(pb.Spec)))
+	}
+	return pb, err
 }
 
 // Pause implements the service.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
@@ -60,7 +61,8 @@ func (w *worker) saveDue(p *changefeed.Progress, now time.Time) bool {
 		return true
 	case p.State == changefeed.Warning && (p.Trouble.Code != k.saved.Trouble.Code || p.Trouble.Code == changefeed.CodeRegistry):
 		return true
-	case p.Chain != k.saved.Chain, p.Figures.LagEntries > 0 && p.Figures.LagSeconds > 0, misleads(&k.saved, p):
+	case p.Chain != k.saved.Chain, p.Figures.LagEntries > 0 && p.Figures.LagSeconds > 0, misleads(&k.saved, p),
+		!slices.Equal(p.MaskMatches, k.saved.MaskMatches):
 		return since >= w.o.SaveEvery && k.paidFor.Sub(now) <= (savesInARow-1)*w.o.SavesEvery
 	}
 	return since >= w.o.RestEvery
@@ -189,6 +191,9 @@ func (w *worker) observe(now time.Time) *changefeed.Progress {
 	signs.Trying, signs.TryingFor = w.trying(now)
 	w.measure(now, &l, &head, headAt, &signs)
 	p.Figures = signs.Figures
+	for i := range w.spec.Masks {
+		p.MaskMatches = append(p.MaskMatches, (*w.meter.MaskMatches)[i].Load())
+	}
 	p.Room, p.LingerSeconds = w.meter.Room.Load(), time.Duration(w.meter.Linger.Load()).Seconds()
 	p.State, p.Trouble = Diagnose(&signs)
 	if t := p.Trouble; t != nil && w.spec.Inbound() {

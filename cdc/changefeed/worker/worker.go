@@ -116,6 +116,11 @@ func newWorker(ctx context.Context, o *Options, s *sinks, spec *changefeed.Spec,
 	w.mu.progress.InSnapshot, w.mu.progress.Leftovers, w.mu.progress.Gap = p.InSnapshot, p.Leftovers, p.Gap
 	w.mu.stored = p
 	w.mu.progress.Revision = p.Revision
+	matches := make([]atomic.Uint64, len(spec.Masks))
+	w.meter.MaskMatches = &matches
+	for i := range min(len(spec.Masks), len(p.MaskMatches)) {
+		matches[i].Store(p.MaskMatches[i])
+	}
 	// until the sink is reached, the lag counts from the last owner's checkpoint
 	w.track.restart(p.Position, cmp.Or(p.Time, spec.Created))
 	live := w.mu.progress

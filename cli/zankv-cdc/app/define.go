@@ -115,7 +115,9 @@ func createCommand() *cli.Command {
 			Usage: "`HOW` to send values that are too large for a message: split (several messages), skip-value " +
 				"(a message that says so), reference (also names the command that reads the value), or fail"},
 		&cli.StringFlag{Name: "partitioner", DefaultText: "the key's partition in the namespace", Usage: "`murmur2` puts each state record into the partition of a Kafka topic where Java clients put its key"},
-		&cli.StringSliceFlag{Name: "mask", Usage: "replace values in state records with a hash or a text: `PATTERN:FIELD[=TEXT]`, as user:*:email, names fields of hashes, streams and JSON documents, and also whole keys; separated by commas; may be repeated"},
+		&cli.StringSliceFlag{Name: "mask", Usage: "replace values in state records with a hash or a text: " +
+			"`PATTERN:FIELD[=TEXT]`, as user:*:email, names fields of hashes, streams and JSON documents, " +
+			"and also whole keys; write \\: for a colon in FIELD; separated by commas; may be repeated"},
 		&cli.StringSliceFlag{Name: "drop-field", Usage: "drop fields from state records: `PATTERN:FIELD` as in --mask"}}
 	return &cli.Command{
 		Name:        "create",
@@ -144,6 +146,7 @@ func create(c *cli.Context) error {
 		}
 		databases := databasesAfterChange(c, client, &s)
 		warnOfLibraries(c, &s.Spec)
+		printWarnings(c, s.Warnings...)
 		if c.Bool("json") {
 			return feeds.JSON(c.App.Writer, feeds.ObjectOf(&s, time.Now(), databases...))
 		}
@@ -159,6 +162,12 @@ func create(c *cli.Context) error {
 		}
 		return say(c, "to see its state: zankv-cdc changefeed query -c %s", s.Spec.ID)
 	})
+}
+
+func printWarnings(c *cli.Context, warnings ...string) {
+	for _, w := range warnings {
+		fmt.Fprintln(c.App.ErrWriter, "warning:", term.Plain(w))
+	}
 }
 
 // definition reads the definition of a new changefeed from the options.
@@ -214,11 +223,10 @@ func definition(c *cli.Context) (changefeed.Spec, error) {
 // masks reads what is to be hidden from the options.
 func masks(c *cli.Context) (all []changefeed.Mask) {
 	for _, m := range program.List(c.StringSlice("mask"), true) {
-		path, text, _ := strings.Cut(m, "=")
-		all = append(all, changefeed.Mask{Path: path, Text: text})
+		all = append(all, changefeed.ParseMask(m, false))
 	}
 	for _, path := range program.List(c.StringSlice("drop-field"), true) {
-		all = append(all, changefeed.Mask{Path: path, Drop: true})
+		all = append(all, changefeed.ParseMask(path, true))
 	}
 	return all
 }
@@ -283,6 +291,7 @@ func update(c *cli.Context) error {
 			return err
 		}
 		databases := databasesAfterChange(c, client, &s)
+		printWarnings(c, s.Warnings...)
 		if c.Bool("json") {
 			return feeds.JSON(c.App.Writer, feeds.ObjectOf(&s, time.Now(), databases...))
 		}

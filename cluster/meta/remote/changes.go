@@ -126,7 +126,7 @@ func partition(before, now *changefeed.Feed, n uint32) (*remotepb.Partition, int
 	was, had := before.Progress[n]
 	is, has := now.Progress[n]
 	switch {
-	case has && (!had || was != is):
+	case has && (!had || !reflect.DeepEqual(was, is)):
 		value, err := json.Marshal(&is)
 		if err != nil {
 			return nil, 0, err

@@ -484,6 +484,7 @@ type Mask struct {
 	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	Drop          bool                   `protobuf:"varint,2,opt,name=drop,proto3" json:"drop,omitempty"`
 	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	Field         string                 `protobuf:"bytes,4,opt,name=field,proto3" json:"field,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -535,6 +536,13 @@ func (x *Mask) GetDrop() bool {
 func (x *Mask) GetText() string {
 	if x != nil {
 		return x.Text
+	}
+	return ""
+}
+
+func (x *Mask) GetField() string {
+	if x != nil {
+		return x.Field
 	}
 	return ""
 }
@@ -615,6 +623,7 @@ type Changefeed struct {
 	Begun         []*Partition           `protobuf:"bytes,3,rep,name=begun,proto3" json:"begun,omitempty"`                                // those with an owner or progress, in order
 	State         string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`                                // the worst state of a partition: changefeed.State
 	SinkProblem   string                 `protobuf:"bytes,5,opt,name=sink_problem,json=sinkProblem,proto3" json:"sink_problem,omitempty"` // only from Create: why the sink couldn't be used at that moment
+	Warnings      []string               `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`                          // only from Create and Update: masks that may hide nothing
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -682,6 +691,13 @@ func (x *Changefeed) GetSinkProblem() string {
 		return x.SinkProblem
 	}
 	return ""
+}
+
+func (x *Changefeed) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type Partition struct {
@@ -769,6 +785,7 @@ type Progress struct {
 	History       uint64                 `protobuf:"fixed64,12,opt,name=history,proto3" json:"history,omitempty"` // of position; zero: unknown
 	Gap           *Gap                   `protobuf:"bytes,13,opt,name=gap,proto3" json:"gap,omitempty"`
 	Revision      uint64                 `protobuf:"varint,14,opt,name=revision,proto3" json:"revision,omitempty"`
+	MaskMatches   []uint64               `protobuf:"varint,16,rep,packed,name=mask_matches,json=maskMatches,proto3" json:"mask_matches,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -899,6 +916,13 @@ func (x *Progress) GetRevision() uint64 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *Progress) GetMaskMatches() []uint64 {
+	if x != nil {
+		return x.MaskMatches
+	}
+	return nil
 }
 
 // Gap is changefeed.Gap.
@@ -1918,16 +1942,17 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\n" +
 	"AfterEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"B\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"X\n" +
 	"\x04Mask\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04drop\x18\x02 \x01(\bR\x04drop\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text\"`\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\x12\x14\n" +
+	"\x05field\x18\x04 \x01(\tR\x05field\"`\n" +
 	"\x06Filter\x12\x16\n" +
 	"\x06tables\x18\x01 \x03(\tR\x06tables\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\tR\x04keys\x12\x10\n" +
 	"\x03ops\x18\x03 \x03(\tR\x03ops\x12\x18\n" +
-	"\aorigins\x18\x04 \x03(\tR\aorigins\"\xca\x01\n" +
+	"\aorigins\x18\x04 \x03(\tR\aorigins\"\xe6\x01\n" +
 	"\n" +
 	"Changefeed\x12-\n" +
 	"\x04spec\x18\x01 \x01(\v2\x19.zankv.changefeed.v1.SpecR\x04spec\x12\x1e\n" +
@@ -1936,13 +1961,14 @@ const file_changefeeds_proto_rawDesc = "" +
 	"partitions\x124\n" +
 	"\x05begun\x18\x03 \x03(\v2\x1e.zankv.changefeed.v1.PartitionR\x05begun\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12!\n" +
-	"\fsink_problem\x18\x05 \x01(\tR\vsinkProblem\"\x95\x01\n" +
+	"\fsink_problem\x18\x05 \x01(\tR\vsinkProblem\x12\x1a\n" +
+	"\bwarnings\x18\x06 \x03(\tR\bwarnings\"\x95\x01\n" +
 	"\tPartition\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x129\n" +
 	"\bprogress\x18\x02 \x01(\v2\x1d.zankv.changefeed.v1.ProgressR\bprogress\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\x12\x1f\n" +
 	"\vowner_epoch\x18\x04 \x01(\x04R\n" +
-	"ownerEpoch\"\xd5\x03\n" +
+	"ownerEpoch\"\xf8\x03\n" +
 	"\bProgress\x129\n" +
 	"\bposition\x18\x01 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\bposition\x12\x14\n" +
 	"\x05chain\x18\x02 \x01(\fR\x05chain\x12\x12\n" +
@@ -1960,7 +1986,8 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\afigures\x18\v \x01(\v2\x1c.zankv.changefeed.v1.FiguresR\afigures\x12\x18\n" +
 	"\ahistory\x18\f \x01(\x06R\ahistory\x12*\n" +
 	"\x03gap\x18\r \x01(\v2\x18.zankv.changefeed.v1.GapR\x03gap\x12\x1a\n" +
-	"\brevision\x18\x0e \x01(\x04R\brevision\"\x87\x02\n" +
+	"\brevision\x18\x0e \x01(\x04R\brevision\x12!\n" +
+	"\fmask_matches\x18\x10 \x03(\x04R\vmaskMatches\"\x87\x02\n" +
 	"\x03Gap\x123\n" +
 	"\x05after\x18\x01 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\x05after\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x03R\x04from\x127\n" +

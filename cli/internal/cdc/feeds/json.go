@@ -20,6 +20,8 @@ type Object struct {
 	Partitions []standing.Partition `json:"partitions"`
 	// SinkProblem is why a new changefeed's sink couldn't be used.
 	SinkProblem string `json:"sink_problem,omitempty"`
+	// Masks are in the order of the definition.
+	Masks []MaskCount `json:"masks,omitempty"`
 	// Backfilling is the number of partitions whose state records don't fit an updated definition yet.
 	Backfilling uint32 `json:"backfilling,omitempty"`
 	// Databases are the further databases of the namespace. State includes the children among them.
@@ -32,7 +34,7 @@ func ObjectOf(s *Status, now time.Time, databases ...Database) Object {
 	return Object{
 		ID: s.Spec.ID, State: withChildren(standing.State(s, all), databases), Trouble: standing.Worst(all), Spec: s.Spec,
 		Totals: standing.Total(all), Partitions: all, SinkProblem: s.SinkProblem, Databases: databases,
-		Backfilling: backfilling(s),
+		Backfilling: backfilling(s), Masks: maskCounts(s),
 	}
 }
 

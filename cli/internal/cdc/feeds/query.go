@@ -20,6 +20,9 @@ func Query(w io.Writer, s *Status, now time.Time, databases ...Database) error {
 	var b strings.Builder
 	definition(&b, s, withChildren(standing.State(s, all), databases))
 	summary(&b, standing.Total(all), s)
+	for _, m := range maskCounts(s) {
+		line(&b, "matches", "%d for mask %s", m.Matches, m.Path)
+	}
 	if n := backfilling(s); n > 0 {
 		line(&b, "backfill", "the sink doesn't fit the updated definition yet in %s", term.Count(n, "partition"))
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cdc/message"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
@@ -121,7 +122,7 @@ func (sv *Service) openChangefeeds() error {
 		Registry: o.Registry, Source: sv.Source, Partitions: sv.partitionsOf,
 		Sinks: o.Checks, Open: o.Sinks, Logger: o.Logger,
 		Databases: sv.furtherDatabases, LocalDeletion: sv.deletesLocally, MayTry: o.IsOperator,
-		Growing: sv.Growth().ordered, MayUse: o.MayUse,
+		Growing: sv.Growth().ordered, MayUse: o.MayUse, TryMask: message.TryMask,
 	})
 	sv.remote = remote.NewServer(remote.ServerOptions{
 		Registry: o.Sessions, Cluster: o.ClusterID, Logger: o.Logger,
