@@ -146,6 +146,9 @@ func create(c *cli.Context) error {
 		}
 		databases := databasesAfterChange(c, client, &s)
 		warnOfLibraries(c, &s.Spec)
+		if s.Spec.Records == changefeed.States {
+			printWarnings(c, streamsWarning)
+		}
 		printWarnings(c, s.Warnings...)
 		if c.Bool("json") {
 			return feeds.JSON(c.App.Writer, feeds.ObjectOf(&s, time.Now(), databases...))
@@ -163,6 +166,10 @@ func create(c *cli.Context) error {
 		return say(c, "to see its state: zankv-cdc changefeed query -c %s", s.Spec.ID)
 	})
 }
+
+// streamsWarning doesn't depend on the existing keys, because an outbox is often created after its changefeed.
+const streamsWarning = "state records combine a stream's changes, so an entry that is soon deleted may never " +
+	`arrive. To get every entry, use --records changes: see "An outbox" in deployments/manual/consuming.md`
 
 func printWarnings(c *cli.Context, warnings ...string) {
 	for _, w := range warnings {
