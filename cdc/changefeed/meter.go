@@ -31,6 +31,8 @@ type Meter struct {
 	// Doubt is an *Error that says why the sink is unsuitable for the changefeed, although it
 	// accepts everything; nil if it is suitable.
 	Doubt atomic.Pointer[Error]
+	// Uncompacted names a Kafka topic of state records whose retention removes records; nil if none is known.
+	Uncompacted atomic.Pointer[string]
 	// Room becomes Progress.Room. Each new pointer costs a save.
 	Room atomic.Pointer[Room]
 }

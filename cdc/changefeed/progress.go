@@ -53,6 +53,10 @@ type Progress struct {
 	Time int64 `json:"time"`
 	// Store is the Resume.Store of the sink that the checkpoint describes; "" if unknown.
 	Store string `json:"store,omitempty"`
+	// Receipts are those of a ReceiptWriter. They cover the checkpoint, unless InSnapshot is set.
+	Receipts string `json:"receipts,omitempty"`
+	// Uncompacted is Meter.Uncompacted, or "".
+	Uncompacted string `json:"uncompacted,omitempty"`
 	// Forced says that the checkpoint was set by hand. It then wins once over the sink's end.
 	Forced bool `json:"forced,omitempty"`
 	// Snapshot belongs to a checkpoint that was set by hand. It says that the stream continues with
@@ -62,7 +66,7 @@ type Progress struct {
 	// definition's From. It is kept until the sink has something. Otherwise the next owner would
 	// start at another "latest" if this one died before that.
 	Began string `json:"began,omitempty"`
-	// InSnapshot says that a snapshot in records of States was begun and isn't known to be durable.
+	// InSnapshot says that a snapshot in records of States is due, or was begun and isn't known to be durable.
 	// The next owner writes it again.
 	InSnapshot bool `json:"in_snapshot,omitempty"`
 	// Leftovers says why readers of records of States may keep keys that are gone; "" if they don't.

@@ -25,6 +25,8 @@ type Target struct {
 	// sink's Resume.Store.
 	Acknowledged Reached
 	Store        string
+	// Receipts is Progress.Receipts.
+	Receipts string
 	// Budget bounds the bytes that the writer holds. The writer counts in Meter.
 	Budget *Budget
 	Meter  *Meter
@@ -103,6 +105,9 @@ type Resume struct {
 	// Expired says that nothing is Known because the sink's retention removed everything. Otherwise
 	// a sink that had acknowledged events and holds none has lost them.
 	Expired bool
+	// Lost describes acknowledged state records that the sink lacks; "" if there are none. A snapshot repairs that,
+	// and EndSnapshot then returns only when it is durable.
+	Lost string
 	// Inherits says that nothing is Known, and that the sink's readers keep the keys of the partition's ancestors.
 	// So a growth needs no snapshot.
 	Inherits bool

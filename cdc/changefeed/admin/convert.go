@@ -138,7 +138,7 @@ func progressToPB(p *changefeed.Progress) *adminpb.Progress {
 	pb := &adminpb.Progress{
 		Position: positionToPB(p.Position), Chain: p.Chain[:], Time: p.Time, Forced: p.Forced,
 		State: string(p.State), Generation: p.Generation, Owner: p.Owner, Epoch: p.Epoch, Updated: p.Updated, Figures: figuresToPB(&p.Figures),
-		History: uint64(p.History),
+		History: uint64(p.History), Uncompacted: p.Uncompacted,
 	}
 	if g := p.Gap; g != nil {
 		pb.Gap = &adminpb.Gap{After: positionToPB(g.After), From: g.From, Through: positionToPB(g.Through), Until: g.Until,
@@ -154,7 +154,7 @@ func progressFromPB(pb *adminpb.Progress) (changefeed.Progress, error) {
 	p := changefeed.Progress{
 		Position: positionFromPB(pb.Position), Time: pb.Time, Forced: pb.Forced,
 		State: changefeed.State(pb.State), Generation: pb.Generation, Owner: pb.Owner, Epoch: pb.Epoch, Updated: pb.Updated,
-		Figures: figuresFromPB(pb.GetFigures()), History: event.History(pb.History),
+		Figures: figuresFromPB(pb.GetFigures()), History: event.History(pb.History), Uncompacted: pb.Uncompacted,
 	}
 	if copy(p.Chain[:], pb.Chain) != len(pb.Chain) || len(pb.Chain) != len(p.Chain) {
 		return p, fmt.Errorf("chain of %d bytes, want %d", len(pb.Chain), len(p.Chain))

@@ -24,6 +24,7 @@ type attempt struct {
 	at changefeed.Place
 	// replaced is the last event that the writer couldn't express. A snapshot has to include it.
 	replaced event.Position
+	repair   repair
 	// sinkHistory is the history of the sink's content; zero if unknown. Only a snapshot that somebody
 	// asked for may follow it with another history.
 	sinkHistory event.History
@@ -87,6 +88,7 @@ func (w *worker) attempt() error {
 		Spec: w.spec, Cluster: w.o.Source.Cluster(), Partition: w.partition, Partitions: partitions, Epoch: w.claim.Epoch(),
 		Rewind: before.Forced, Budget: w.o.Budget, Meter: &w.meter, States: a.states, Owned: w.owns,
 		Leftovers: a.leftovers, Acknowledged: acknowledged(&before), Store: before.Store, Lineage: ofStream,
+		Receipts: before.Receipts,
 	})
 	if err != nil {
 		return ended(read, asError(err))
@@ -140,12 +142,15 @@ func (a *attempt) run(before *changefeed.Progress) error {
 	if a.decides = r.Decides; !r.Decides && !(s.rewind && s.snapshot) && !s.grown {
 		a.sinkHistory = cmp.Or(r.History, s.at.History)
 	}
+	if err := a.planRepair(&s, &r); err != nil {
+		return err
+	}
 	a.w.begin(&s, a.writer, before.Position)
 	if a.begins = s.first || s.grown; s.snapshot {
 		switch {
 		case r.Decides:
 			a.w.setFullSync(r.Why)
-		case s.emptied:
+		case s.emptied, r.Lost != "":
 			a.w.setLost(s.behind)
 		case s.rewind, s.first, s.grown: // the snapshot was asked for
 		default:
@@ -178,6 +183,9 @@ func (w *worker) begin(s *startPoint, writer changefeed.Writer, before event.Pos
 	p.Position, p.Chain, p.History, p.Time, p.Began = s.durable.Position, s.durable.Chain, s.durable.History, s.durable.Time, s.began
 	if w.mu.snapshotAfter = nil; s.emptied {
 		p.Leftovers = ""
+	}
+	if w.mu.resume.Lost != "" || s.emptied && w.spec.Records == changefeed.States {
+		p.InSnapshot = true // the writer's receipts don't tell the next owner of the loss
 	}
 	if s.inherited { // without heartbeats, nothing else would end the trouble that the growth has caused
 		h.recover()

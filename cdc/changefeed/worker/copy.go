@@ -88,7 +88,7 @@ func (a *attempt) copy(stream changefeed.Stream) error {
 			return err
 		}
 		if a.log {
-			a.w.setLost("")
+			a.w.setLost(a.repair.why)
 			a.log = false
 		}
 		if after := a.at.After; item.Event != nil {
@@ -98,6 +98,9 @@ func (a *attempt) copy(stream changefeed.Stream) error {
 			first = false
 		} else {
 			err = a.bookmark(item)
+		}
+		if err == nil {
+			err = a.maybeRepair(item)
 		}
 		if err != nil {
 			return err
@@ -325,6 +328,7 @@ func (a *attempt) snapshot() error {
 	if err := a.writer.EndSnapshot(a.write); err != nil {
 		return ended(a.write, asError(err))
 	}
+	a.endRepair()
 	if !a.begins {
 		w.meter.Snapshots.Add(1)
 	}

@@ -56,7 +56,7 @@ func (w *worker) saveDue(p *changefeed.Progress, now time.Time) bool {
 	case k.savedAt.IsZero(), p.State != k.saved.State, p.Forced != k.saved.Forced, p.Began != k.saved.Began:
 		return true
 	case p.InSnapshot != k.saved.InSnapshot, p.Leftovers != k.saved.Leftovers, p.Store != k.saved.Store,
-		p.Gap != k.saved.Gap, p.Room != k.saved.Room:
+		p.Gap != k.saved.Gap, p.Room != k.saved.Room, p.Uncompacted != k.saved.Uncompacted:
 		return true
 	case p.State == changefeed.Warning && (p.Trouble.Code != k.saved.Trouble.Code || p.Trouble.Code == changefeed.CodeRegistry):
 		return true
@@ -150,6 +150,9 @@ func (w *worker) takeDurableLocked() {
 	}
 	p := &w.mu.progress
 	d, mine := w.track.bounded(w.durableLocked(w.mu.writer))
+	if writer, ok := w.mu.writer.(changefeed.ReceiptWriter); ok { // after Durable, so that they cover it
+		p.Receipts = writer.Receipts()
+	}
 	if after := w.mu.snapshotAfter; mine && after != nil && d.Position.Compare(*after) > 0 {
 		p.InSnapshot, w.mu.snapshotAfter = false, nil
 	}
@@ -190,6 +193,9 @@ func (w *worker) observe(now time.Time) *changefeed.Progress {
 	w.measure(now, &l, &head, headAt, &signs)
 	p.Figures = signs.Figures
 	p.Room, p.LingerSeconds = w.meter.Room.Load(), time.Duration(w.meter.Linger.Load()).Seconds()
+	if topic := w.meter.Uncompacted.Load(); topic != nil {
+		p.Uncompacted = *topic
+	}
 	p.State, p.Trouble = Diagnose(&signs)
 	if t := p.Trouble; t != nil && w.spec.Inbound() {
 		t.Action = cmp.Or(inboundActions[t.Code], t.Action)

@@ -86,12 +86,19 @@ func reaches(p *changefeed.Progress, r *changefeed.Resume) bool {
 func startOver(spec *changefeed.Spec, p *changefeed.Progress, r *changefeed.Resume) (startPoint, error) {
 	why := fmt.Sprintf("%s, although it had acknowledged everything up to %s", whyEmptied(p, r), p.Position)
 	if spec.To != "" {
-		return startPoint{}, &changefeed.Error{
-			Stage: changefeed.StageSink, Code: changefeed.CodeSinkBehind, Final: true, What: why + "; a snapshot would be of a later state than that at the changefeed's end",
-			Action: fmt.Sprintf("set the checkpoint to where the sink should begin (zankv-cdc checkpoint set -c %s), then resume", spec.ID),
-		}
+		return startPoint{}, endsBeforeSnapshot(spec, why)
 	}
 	return startPoint{durable: reachedOf(p), at: changefeed.Place{After: r.After, History: r.History}, snapshot: true, emptied: true, behind: why + "; a snapshot of the state replaces it"}, nil
+}
+
+// endsBeforeSnapshot returns the error for a changefeed with an end whose sink needs a snapshot.
+func endsBeforeSnapshot(spec *changefeed.Spec, why string) error {
+	return &changefeed.Error{
+		Stage: changefeed.StageSink, Code: changefeed.CodeSinkBehind, Final: true,
+		What: why + "; a snapshot would be of a later state than that at the changefeed's end",
+		Action: fmt.Sprintf("set the checkpoint to where the sink should begin (zankv-cdc checkpoint set -c %s), "+
+			"then resume", spec.ID),
+	}
 }
 
 func reachedOf(p *changefeed.Progress) changefeed.Reached {

@@ -114,7 +114,7 @@ func newWorker(ctx context.Context, o *Options, s *sinks, spec *changefeed.Spec,
 	p := claim.Progress()
 	w.mu.progress = changefeed.Progress{Position: p.Position, Chain: p.Chain, History: p.History, Time: p.Time, Store: p.Store, Forced: p.Forced, Snapshot: p.Snapshot, Began: p.Began}
 	w.mu.progress.InSnapshot, w.mu.progress.Leftovers, w.mu.progress.Gap = p.InSnapshot, p.Leftovers, p.Gap
-	w.mu.stored = p
+	w.mu.stored, w.mu.progress.Receipts = p, p.Receipts
 	// until the sink is reached, the lag counts from the last owner's checkpoint
 	w.track.restart(p.Position, cmp.Or(p.Time, spec.Created))
 	live := w.mu.progress

@@ -707,6 +707,7 @@ type Progress struct {
 	Figures       *Figures               `protobuf:"bytes,11,opt,name=figures,proto3" json:"figures,omitempty"`
 	History       uint64                 `protobuf:"fixed64,12,opt,name=history,proto3" json:"history,omitempty"` // of position; zero: unknown
 	Gap           *Gap                   `protobuf:"bytes,13,opt,name=gap,proto3" json:"gap,omitempty"`
+	Uncompacted   string                 `protobuf:"bytes,15,opt,name=uncompacted,proto3" json:"uncompacted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -830,6 +831,13 @@ func (x *Progress) GetGap() *Gap {
 		return x.Gap
 	}
 	return nil
+}
+
+func (x *Progress) GetUncompacted() string {
+	if x != nil {
+		return x.Uncompacted
+	}
+	return ""
 }
 
 // Gap is changefeed.Gap.
@@ -1867,7 +1875,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\bprogress\x18\x02 \x01(\v2\x1d.zankv.changefeed.v1.ProgressR\bprogress\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\x12\x1f\n" +
 	"\vowner_epoch\x18\x04 \x01(\x04R\n" +
-	"ownerEpoch\"\xb9\x03\n" +
+	"ownerEpoch\"\xdb\x03\n" +
 	"\bProgress\x129\n" +
 	"\bposition\x18\x01 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\bposition\x12\x14\n" +
 	"\x05chain\x18\x02 \x01(\fR\x05chain\x12\x12\n" +
@@ -1884,7 +1892,8 @@ const file_changefeeds_proto_rawDesc = "" +
 	" \x01(\x03R\aupdated\x126\n" +
 	"\afigures\x18\v \x01(\v2\x1c.zankv.changefeed.v1.FiguresR\afigures\x12\x18\n" +
 	"\ahistory\x18\f \x01(\x06R\ahistory\x12*\n" +
-	"\x03gap\x18\r \x01(\v2\x18.zankv.changefeed.v1.GapR\x03gap\"\x87\x02\n" +
+	"\x03gap\x18\r \x01(\v2\x18.zankv.changefeed.v1.GapR\x03gap\x12 \n" +
+	"\vuncompacted\x18\x0f \x01(\tR\vuncompacted\"\x87\x02\n" +
 	"\x03Gap\x123\n" +
 	"\x05after\x18\x01 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\x05after\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x03R\x04from\x127\n" +
