@@ -26,7 +26,7 @@ func (w *Writer) appendMutation(ctx context.Context, m *Message, key []byte, mut
 		return err
 	}
 	if w.large == changefeed.Fail {
-		return w.tooLarge(mutation.Key, uint64(size), m.Position)
+		return w.tooLarge(mutation.Key, uint64(size), w.maxBytes, m.Position)
 	}
 	line := event.Line{Seq: m.Seq, Of: m.Of, Time: m.Time, Mutation: *mutation, Check: event.DigestOf(mutation, names, &w.scratch),
 		Large: event.Large{Bytes: uint64(size), Read: w.large == changefeed.Reference},
@@ -36,9 +36,9 @@ func (w *Writer) appendMutation(ctx context.Context, m *Message, key []byte, mut
 }
 
 // tooLarge returns the error that stops a changefeed at a large value.
-func (w *Writer) tooLarge(key []byte, size uint64, at event.Position) error {
+func (w *Writer) tooLarge(key []byte, size uint64, limit int, at event.Position) error {
 	return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeMessageTooLarge, Final: true,
-		What: fmt.Sprintf("key %.80q at %s takes at least %d bytes, and a message of the sink at most %d", key, at, size, w.maxBytes),
+		What: fmt.Sprintf("key %.80q at %s takes at least %d bytes, and a message of the sink at most %d", key, at, size, limit),
 		Action: "raise the sink's limit (for Kafka the topic's max.message.bytes) and resume; or create the changefeed with --large " +
 			string(changefeed.SkipValue) + " or " + string(changefeed.Reference)}
 }

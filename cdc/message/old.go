@@ -68,9 +68,13 @@ func (w *Writer) writeFolded(ctx context.Context, st *event.Stamp, time int64) e
 			continue
 		}
 		r.At, r.Time, r.Content = st, time, w.shown(r.Key)
+		limit, err := w.limitOf(ctx, r.Key)
+		if err != nil {
+			return w.failUnless(ctx, err)
+		}
 		switch {
 		case r.Content == nil && !r.Existed:
-		case w.fixed+len(r.Key)+len(r.Content) > w.maxBytes: // reading it applies the rule for large values
+		case w.fixed+len(r.Key)+len(r.Content) > limit: // reading it applies the rule for large values
 			s.changed[string(r.Key)] = r.Existed
 			s.bytes += len(r.Key)
 		default:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime/debug"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +16,11 @@ import (
 // send appends batches, one at a time, until ctx ends or an append fails.
 func (w *Writer) send(ctx context.Context) {
 	defer close(w.done)
+	if w.auditor != nil {
+		var watcher sync.WaitGroup
+		defer watcher.Wait()
+		watcher.Go(func() { w.watch(ctx) })
+	}
 	for {
 		b := w.nextBatch(ctx)
 		if b == nil {
@@ -143,6 +149,7 @@ func (w *Writer) written(b *batch) {
 	w.mu.Lock()
 	w.mu.busy = false
 	w.mu.durable = b.Last
+	w.keepReceiptLocked(b)
 	if w.mu.trailing != nil {
 		w.mu.durable, w.mu.trailing = *w.mu.trailing, nil
 	}
@@ -229,6 +236,21 @@ func (w *Writer) idle() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.mu.queue) == 0 && !w.mu.busy
+}
+
+// drain waits until the sink has all messages so far.
+func (w *Writer) drain(ctx context.Context) error {
+	if w.cur != nil && len(w.cur.Messages) > 0 {
+		if err := w.enqueueFull(ctx); err != nil {
+			return err
+		}
+	}
+	for !w.idle() {
+		if err := w.wait(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // waitStep is the interval at which an ongoing wait is added to the meter.

@@ -324,17 +324,21 @@ func (w *Writer) endState(ctx context.Context) error {
 	}
 	r.open = false
 	defer r.content.Begin()
+	limit, err := w.limitOf(ctx, r.Key)
+	if err != nil {
+		return err
+	}
 	r.Content = nil
 	there := true
-	if r.bytes <= w.maxBytes {
+	if r.bytes <= limit {
 		if r.Content, there = r.content.AppendState(s.value[:0], r.Key, s.format.Schemas); !there {
 			r.Content = nil // all fields are dropped
 		}
 		s.value = r.Content
 	}
-	if size := len(r.Content) + w.fixed + len(r.Key); there && (r.Content == nil || size > w.maxBytes) {
+	if size := len(r.Content) + w.fixed + len(r.Key); there && (r.Content == nil || size > limit) {
 		if w.large == changefeed.Fail {
-			return w.tooLarge(r.Key, uint64(max(size, r.bytes)), r.At.Position)
+			return w.tooLarge(r.Key, uint64(max(size, r.bytes)), limit, r.At.Position)
 		}
 		r.Content = event.AppendLargeState(nil, r.Key, r.kind)
 		if w.large == changefeed.Reference {
@@ -369,10 +373,14 @@ func (w *Writer) state(ctx context.Context, r *event.StateRow) error {
 	} else if r.Content == nil {
 		m.Kind = StateGone
 	}
-	key = ShortKey(key, w.maxBytes)
+	limit, err := w.limitOf(ctx, r.Key)
+	if err != nil {
+		return err
+	}
+	key = ShortKey(key, limit)
 	if r.Content != nil || format.Debezium || format.Old || lines {
 		size := int64(w.fixed + len(key) + len(r.Content))
-		if size+int64(len(r.Old)) > int64(w.maxBytes) {
+		if size+int64(len(r.Old)) > int64(limit) {
 			r.Old = nil
 		}
 		size += int64(max(len(r.Old), 2*len(key)))

@@ -182,6 +182,9 @@ func (w *Writer) EndSnapshot(ctx context.Context) error {
 	}
 	if w.states != nil {
 		err := w.endStateSnapshot(ctx)
+		if err == nil && w.resume.Lost != "" {
+			err = w.drain(ctx)
+		}
 		w.linger()
 		return err
 	}

@@ -31,15 +31,8 @@ func (w *Writer) listRecords(ctx context.Context) (Listing, error) {
 			return "the sink can't be read", nil
 		}, nil
 	}
-	if w.cur != nil && len(w.cur.Messages) > 0 {
-		if err := w.enqueueFull(ctx); err != nil {
-			return nil, err
-		}
-	}
-	for !w.idle() {
-		if err := w.wait(ctx); err != nil {
-			return nil, err
-		}
+	if err := w.drain(ctx); err != nil {
+		return nil, err
 	}
 	return lister.List(ctx)
 }

@@ -19,9 +19,9 @@ type Tail struct {
 	// InheritedFrom. Last is empty then.
 	Inherited     Message
 	InheritedFrom string
-	// Expired, Inherits and Store are copied to Resume. Inherits needs Target.Lineage.
+	// Expired, Inherits, Store and Lost are copied to Resume. Inherits needs Target.Lineage.
 	Expired, Inherits bool
-	Store             string
+	Store, Lost       string
 }
 
 // TailOfLine returns the Tail for a sink of lines, given its last line.

@@ -17,6 +17,8 @@ type Options struct {
 	Target changefeed.Target
 	// Appender belongs to the writer, which closes it.
 	Appender Appender
+	// Auditor may be nil.
+	Auditor Auditor
 	// Tail is the end of the existing stream. If Target.Rewind is set, the writer doesn't continue
 	// there. Tail then only determines the result of Resume, and an unreadable Tail is no error.
 	Tail Tail
@@ -77,6 +79,7 @@ type Writer struct {
 	meter      *changefeed.Meter
 	share      *changefeed.Share
 	appender   Appender
+	auditor    Auditor
 	matcher    *Matcher
 	debezium   bool
 	digests    bool
@@ -112,6 +115,7 @@ type Writer struct {
 		queue   []*batch // batches ready for the sender, oldest first
 		busy    bool     // a batch is being appended
 		durable changefeed.Reached
+		receipt event.Position // see checkReceipt
 		// trailing is progress without messages since the batch that is being appended.
 		trailing *changefeed.Reached
 		err      error
@@ -183,6 +187,8 @@ func newWriter(o Options) (*Writer, error) {
 	if spec.Records == changefeed.States {
 		w.openStates(&o)
 	}
+	w.auditor, w.resume.Lost = o.Auditor, o.Tail.Lost
+	w.checkReceipt()
 	w.takeOver(&o)
 	w.digestsPerLine = min(max((w.maxBytes-w.fixed)/digestBytes, 1), mostDigests)
 	return w, nil

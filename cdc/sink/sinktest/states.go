@@ -95,6 +95,9 @@ type stateStory struct {
 	epoch  uint64
 	after  event.Position // the writer was given everything up to here
 	saved  event.Position // the checkpoint
+	// receipts and sinkStore belong to the checkpoint. mayLose says that the server was restarted since then.
+	receipts, sinkStore string
+	mayLose             bool
 }
 
 func (s *stateStory) must(err error) {
@@ -157,7 +160,7 @@ func (s *stateStory) lostPlace() {
 	testkit.Eventually(s.t, "a part of the snapshot", func() bool { return s.content()["a:0"] != "" })
 	s.end()
 	s.own()
-	if r := s.writer.Resume(); r.Known && r.Lags && !r.InSnapshot {
+	if r := s.writer.Resume(); r.Known && !r.Sparse && !r.InSnapshot {
 		s.t.Fatalf("after half a snapshot the sink says %+v", r)
 	}
 	s.add(s.mutation(event.OpDel, "a:0"))
@@ -175,6 +178,7 @@ func (s *stateStory) lostEntries() {
 	s.check("before the restart")
 	s.end()
 	s.Restart()
+	s.mayLose = true
 	s.own()
 }
 
@@ -194,9 +198,15 @@ func (s *stateStory) own() {
 	s.must(err)
 	s.writer, err = s.sink.Open(s.ctx, changefeed.Target{Spec: &s.spec, Cluster: "dc-a", Partition: 3, Partitions: 4,
 		Epoch: s.epoch, Budget: changefeed.NewBudget(16 << 20), Meter: new(changefeed.Meter), States: s.read,
+		Receipts: s.receipts, Store: s.sinkStore,
 		Leftovers: func(_ context.Context, why string) error { return fmt.Errorf("keys are left: %s", why) }})
 	s.must(err)
 	r := s.writer.Resume()
+	lost := s.mayLose && s.content()["a:1"] != "" // FLUSHDB has removed that key
+	if reported := r.Lost != "" || r.Known && !r.Sparse && !r.Lags; reported != lost && !r.InSnapshot {
+		s.t.Fatalf("records were lost: %v; the sink says %+v", lost, r)
+	}
+	s.sinkStore, s.mayLose = r.Store, false
 	if s.after = r.After; !r.Known || r.Sparse && s.saved.Compare(r.After) > 0 {
 		s.after = s.saved
 	}
@@ -206,6 +216,7 @@ func (s *stateStory) end() {
 	if at := s.writer.Durable().Position; !at.IsZero() {
 		s.saved = at
 	}
+	s.receipts = s.writer.(changefeed.ReceiptWriter).Receipts()
 	s.must(s.writer.Close())
 	s.must(s.sink.Close())
 }
