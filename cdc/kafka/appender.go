@@ -38,7 +38,8 @@ type stream struct {
 	meter     *changefeed.Meter
 
 	encoder  *recordEncoder
-	limit    int // largest record batch in bytes
+	auditor  *auditor // nil unless the stream has state records
+	limit    int      // largest record batch in bytes
 	producer producer
 	renewed  time.Time // when the epoch was issued
 	next     int64     // offset after the last acknowledged record
@@ -120,18 +121,34 @@ func (s *stream) write(ctx context.Context, batches [][]message.Message) error {
 		}
 		return send(batch)
 	}
+	disruptions := s.sink.cluster.disruptions.Load()
 	offsets, err := s.send(ctx, r)
 	if err != nil {
 		return s.refused(ctx, err, r.failedSize())
 	}
 	s.depth.succeeded(began)
 	for i, messages := range batches {
-		s.producer.sequence = s.producer.after(len(messages))
 		if err := s.advance(offsets[i], len(messages)); err != nil {
 			return err
 		}
+		if offsets[i] >= 0 {
+			if err := s.addReceipt(ctx, disruptions); err != nil {
+				return err
+			}
+		}
+		s.producer.sequence = s.producer.after(len(messages))
 	}
 	return nil
+}
+
+// addReceipt records the batch that has the producer's present sequence number and ends before s.next. disruptions is
+// the cluster's count from before it was sent.
+func (s *stream) addReceipt(ctx context.Context, disruptions int64) error {
+	if s.auditor == nil {
+		return nil
+	}
+	r := receipt{topic: hashTopicID(s.topicID), next: s.next, batch: s.producer.hash(), checked: disruptions}
+	return s.auditor.add(ctx, place{s.topic, s.partition}, r)
 }
 
 // largest returns a bound of the sizes of some record batches.
@@ -157,7 +174,7 @@ func (s *stream) advance(offset int64, n int) error {
 		e := &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkBehind, Action: actionReopen,
 			What: fmt.Sprintf("partition %d of topic %s lost records: a batch got offset %d, although everything "+
 				"up to %d was acknowledged", s.partition, s.topic, offset, s.next)}
-		if s.topicID == "" { // the next owner couldn't notice the loss
+		if s.topicID == "" && s.auditor == nil { // the next owner couldn't notice the loss
 			e.Final, e.Action = true, "Find out who deleted the topic. Then write a snapshot: pause the "+
 				"changefeed, run zankv-cdc checkpoint set --snapshot, and resume it."
 		}
@@ -236,6 +253,7 @@ func (s *stream) retry(ctx context.Context, do func(context.Context) error) erro
 // changed.
 func (s *stream) retrying(err error) {
 	s.leader = ""
+	s.sink.cluster.disruptions.Add(1)
 	s.meter.Retries.Add(1)
 	s.meter.Trying.Store(problem(err, "partition %d of topic %s: a request failed", s.partition, s.topic))
 	s.sink.log.Debug("kafka: a request is repeated", "topic", s.topic, "partition", s.partition, "error", err)
@@ -263,7 +281,7 @@ func (s *stream) refused(ctx context.Context, err error, size int) error {
 	if e.Code == changefeed.CodeMessageTooLarge {
 		// The next stream reads the setting. A guess would be too low, and would outlast a raise.
 		if _, lowered := s.sink.cluster.loweredLimit(ctx, s.topic, size); !lowered {
-			s.sink.learn(s.limit / 2)
+			s.sink.catalog.learn(s.topic, s.limit/2)
 		}
 	}
 	return e

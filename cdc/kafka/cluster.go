@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -33,6 +34,9 @@ type cluster struct {
 	bootstrap []string
 	// atOnce bounds the number of requests that with runs on one broker; 0 means no bound.
 	atOnce int
+	// disruptions counts broken connections, repeated writes and leader elections. A broker can't lose records
+	// without causing one.
+	disruptions atomic.Int64
 
 	mu struct {
 		sync.Mutex
@@ -135,6 +139,9 @@ func wasClosed(err error) bool {
 func (cl *cluster) done(c *conn, err error) error {
 	if err != nil {
 		c.Close()
+		if !errors.Is(err, errOffset) { // an audit gets that after retention, and would cause the next one
+			cl.disruptions.Add(1)
+		}
 		return fmt.Errorf("broker %s: %w", c.addr, err)
 	}
 	cl.give(c)
@@ -175,6 +182,7 @@ func (cl *cluster) give(c *conn) {
 // drop closes the idle connections to a broker after it has closed one of them, because it was
 // probably restarted.
 func (cl *cluster) drop(addr string) {
+	cl.disruptions.Add(1)
 	cl.mu.Lock()
 	conns := cl.mu.idle[addr]
 	delete(cl.mu.idle, addr)

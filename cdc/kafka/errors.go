@@ -15,6 +15,7 @@ import (
 var (
 	errNoLeader    = errors.New("it has no leader now")
 	errLogin       = errors.New("it closes the connection at the first request: does it want a login (sasl=…)?")
+	errNoTopic     = errors.New("unknown topic")
 	errNoPartition = errors.New("the topic has no such partition")
 )
 

@@ -27,6 +27,8 @@ type listing struct {
 	lacks string          // see message.Listing
 	// lineage is set if keys have come from other partitions of the namespace, whose numbers their records have.
 	lineage *changefeed.Lineage
+	// relyOn, if set, gets the last batch with a listed record of each partition.
+	relyOn func(context.Context, place, receipt) error
 }
 
 // List implements message.Lister.
@@ -46,7 +48,7 @@ func (a *spread) List(ctx context.Context) (message.Listing, error) {
 
 func (a *spread) listing(ctx context.Context) (*listing, error) {
 	t := &a.target
-	l := &listing{sink: a.sink, ends: map[place]int64{}, own: identityOf(t), lineage: t.Lineage}
+	l := &listing{sink: a.sink, ends: map[place]int64{}, own: identityOf(t), lineage: t.Lineage, relyOn: a.relyOn}
 	own, _ := home(t)
 	topics, err := l.topics(ctx)
 	if err != nil {
@@ -63,6 +65,17 @@ func (a *spread) listing(ctx context.Context) (*listing, error) {
 		}
 	}
 	return l, nil
+}
+
+// relyOn adds a receipt for records that a sweep has read. They may be tombstones of an ancestor or of another cluster,
+// in a partition that this writer never writes to.
+func (a *spread) relyOn(ctx context.Context, at place, r receipt) error {
+	shape, err := a.shape(ctx, at.topic)
+	if err != nil {
+		return err
+	}
+	r.topic = hashTopicID(shape.id)
+	return a.auditor.add(ctx, at, r)
 }
 
 // add has the listing cover a partition up to its present end.
@@ -130,6 +143,7 @@ func (l *listing) partition(ctx context.Context, at place, end int64, visit func
 	}
 	c.offset = first
 	var r record
+	last := receipt{checked: l.sink.cluster.disruptions.Load()}
 	known := !l.sink.config.byTable() // the topic is this changefeed's
 	err = c.each(ctx, end, func() error {
 		for !c.info.control {
@@ -142,6 +156,7 @@ func (l *listing) partition(ctx context.Context, at place, end int64, visit func
 				return errForeign
 			}
 			if ours && l.owns(&r) {
+				last.next, last.batch = c.info.next, c.info.producer.hash()
 				if err := visit(&r.message); err != nil {
 					return err
 				}
@@ -149,6 +164,9 @@ func (l *listing) partition(ctx context.Context, at place, end int64, visit func
 		}
 		return nil
 	})
+	if err == nil && last.next > 0 && l.relyOn != nil {
+		err = l.relyOn(ctx, at, last)
+	}
 	if err != nil || first == 0 {
 		return err
 	}

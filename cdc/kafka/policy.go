@@ -74,3 +74,14 @@ func (s *stream) checkCompacted(t *changefeed.Target, end *tail) error {
 	t.Meter.Doubt.Store(e)
 	return nil
 }
+
+// compactByDefault has new topics compacted, unless the URI names a policy or a retention. Retention would remove the
+// only state record of a key that doesn't change.
+func (c *Config) compactByDefault() {
+	for _, name := range []string{configCleanup, "retention.ms", "retention.bytes"} {
+		if _, named := c.TopicConfig[name]; named {
+			return
+		}
+	}
+	c.TopicConfig[configCleanup] = policyCompact
+}

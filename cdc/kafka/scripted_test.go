@@ -160,8 +160,8 @@ func TestVerdicts(t *testing.T) {
 		if n := len(sc.produced); n != 1 {
 			t.Errorf("%v: %d requests", refusal, n)
 		}
-		if refusal == kafkago.MessageSizeTooLarge && s.sink.learned.Load() != 5000 {
-			t.Errorf("the next stream tries record batches of %d bytes", s.sink.learned.Load())
+		if n := s.sink.catalog.get(s.topic).learned; refusal == kafkago.MessageSizeTooLarge && n != 5000 {
+			t.Errorf("the next stream tries record batches of %d bytes", n)
 		}
 	}
 }

@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/message"
@@ -27,9 +29,7 @@ type Sink struct {
 	cluster *cluster
 	memory  *memory
 	log     *slog.Logger
-	// learned is the limit of a record batch after a broker accepted less than its settings said; 0
-	// if that never happened.
-	learned atomic.Int64
+	catalog catalog
 	// byKey says that a record's key chooses its partition.
 	byKey bool
 	// spec is nil if the sink wasn't opened for a definition.
@@ -55,6 +55,9 @@ func OpenSpec(spec *changefeed.Spec, logger *slog.Logger) (*Sink, error) {
 	if err != nil {
 		return nil, misconfigured(err)
 	}
+	if spec.Records == changefeed.States {
+		c.compactByDefault()
+	}
 	s, err := New(c, logger)
 	if err != nil {
 		return nil, misconfigured(err)
@@ -73,32 +76,40 @@ func misconfigured(err error) error {
 // the URI allows it. A topic that another cluster writes is refused, unless the definition takes it over.
 // So are brokers that can't issue producer epochs. Errors are *changefeed.Error.
 func (s *Sink) Check(ctx context.Context, cluster, namespace string, partitions uint32) error {
-	if err := s.checkTopic(ctx, cluster, namespace, partitions); err != nil {
+	used := partitions
+	if s.spec != nil {
+		used = cmp.Or(s.spec.Layout[namespace], partitions)
+	}
+	topics, err := s.knownTopics(ctx, cluster, namespace, used)
+	if err != nil {
+		return err
+	}
+	group, checking := errgroup.WithContext(ctx)
+	group.SetLimit(spreadAtOnce)
+	for _, topic := range topics {
+		group.Go(func() error { return s.checkTopic(checking, cluster, topic, used, partitions) })
+	}
+	if err := group.Wait(); err != nil {
 		return err
 	}
 	return s.cluster.checkCoordinator(ctx)
 }
 
-func (s *Sink) checkTopic(ctx context.Context, cluster, namespace string, partitions uint32) error {
-	if s.config.byTable() { // the tables aren't known yet
-		err := retry(ctx, nil, func(ctx context.Context) error {
-			_, err := s.cluster.metadata(ctx, s.config.tableTopic(cluster, namespace, nil))
-			return err
-		})
-		if err != nil {
-			return problem(err, "asking the brokers for a topic")
-		}
-		return nil
+// knownTopics returns the topics that can be checked before anything is written.
+func (s *Sink) knownTopics(ctx context.Context, cluster, namespace string, partitions uint32) ([]string, error) {
+	if s.config.byTable() {
+		return s.tableTopics(ctx, cluster, namespace, partitions)
 	}
 	topic, err := s.config.Topic(cluster, namespace)
 	if err != nil {
-		return misconfigured(err)
+		return nil, misconfigured(err)
 	}
-	used := partitions
-	if s.spec != nil {
-		used = cmp.Or(s.spec.Layout[namespace], partitions)
-	}
-	_, err = s.cluster.ensureTopic(ctx, s.config, topic, s.least(used), used, nil)
+	return []string{topic}, nil
+}
+
+// checkTopic checks a topic. used is the number of its partitions that get records, and partitions the namespace's.
+func (s *Sink) checkTopic(ctx context.Context, cluster, topic string, used, partitions uint32) error {
+	_, err := s.cluster.ensureTopic(ctx, s.config, topic, s.least(used), used, nil)
 	if few := lacksPartitions(err); few != nil && s.spec != nil && s.spec.Takeover != nil {
 		few.Code, few.Action = changefeed.CodeSinkUnfit, actionLayout
 	}
@@ -136,9 +147,12 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	}
 	last := end.forWriter(a.topicID)
 	end.inherit(&t, &last)
-	w, err := message.NewWriter(ctx, message.Options{Target: t, Appender: a, Compacted: a.encoder.compacted,
-		Tail:       last,
-		Tombstones: s.tombstones(a), BatchBytes: writerBatch(t.Spec), Linger: message.DefaultLinger})
+	o := message.Options{Target: t, Appender: a, Compacted: a.encoder.compacted, Tail: last,
+		Tombstones: s.tombstones(a), BatchBytes: writerBatch(t.Spec), Linger: message.DefaultLinger}
+	if a.auditor != nil {
+		a.auditor.attach(&o)
+	}
+	w, err := message.NewWriter(ctx, o)
 	if err != nil {
 		return nil, problem(err, "partition %d of topic %s: continuing after its end", t.Partition, a.topic)
 	}
@@ -177,6 +191,11 @@ func (s *Sink) open(ctx context.Context, t changefeed.Target) (*stream, *tail, e
 	if err != nil {
 		return nil, nil, err
 	}
+	if t.Spec.Records == changefeed.States {
+		if a.auditor, err = s.openAuditor(ctx, &t, shape.id); err != nil {
+			return nil, nil, err
+		}
+	}
 	end, err := a.takeOver(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -187,14 +206,14 @@ func (s *Sink) open(ctx context.Context, t changefeed.Target) (*stream, *tail, e
 // shapeOf looks a topic up, or creates it.
 func (s *Sink) shapeOf(ctx context.Context, t *changefeed.Target, topic string) (shape, error) {
 	_, partitions := home(t)
+	asked := time.Now()
 	shape, err := s.cluster.ensureTopic(ctx, s.config, topic, s.least(partitions), partitions, func(err error) {
 		t.Meter.Trying.Store(problem(err, "topic %s can't be looked up", topic))
 	})
-	err = s.widen(ctx, t, topic, err)
-	if n := int(s.learned.Load()); n != 0 {
-		shape.limit = min(shape.limit, n)
+	if err != nil {
+		return shape, s.widen(ctx, t, topic, err)
 	}
-	return shape, err
+	return s.remember(topic, shape, asked), nil
 }
 
 // stream returns the stream of a topic's partition, which isn't taken over yet.
@@ -215,6 +234,3 @@ func (s *Sink) stream(t *changefeed.Target, topic string, shape *shape, partitio
 
 // minRoom is the least room for key and value. A writer doesn't make smaller messages.
 const minRoom = message.MinMaxBytes
-
-// learn lowers the limit of record batches after the broker refused one that its settings allow.
-func (s *Sink) learn(limit int) { s.learned.Store(int64(limit)) }

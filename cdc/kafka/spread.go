@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 
 	kafkago "github.com/segmentio/kafka-go"
 	"golang.org/x/sync/errgroup"
@@ -33,8 +34,15 @@ type spread struct {
 	sink    *Sink
 	target  changefeed.Target
 	max     int
-	topics  map[string]*shape
+	auditor *auditor
 	streams map[place]*stream
+	// tableBytes has the results of TableBytes, and belongs to its caller.
+	tableBytes map[string]int
+
+	mu struct {
+		sync.Mutex
+		topics map[string]*shape
+	}
 }
 
 // place is a partition of a topic.
@@ -43,7 +51,10 @@ type place struct {
 	partition uint32
 }
 
-var _ message.Appender = (*spread)(nil)
+var (
+	_ message.Appender     = (*spread)(nil)
+	_ message.TableLimiter = (*spread)(nil)
+)
 
 // openSpread opens a partition whose records are spread. It writes nothing yet.
 func (s *Sink) openSpread(ctx context.Context, t changefeed.Target) (changefeed.Writer, error) {
@@ -56,8 +67,10 @@ func (s *Sink) openSpread(ctx context.Context, t changefeed.Target) (changefeed.
 			return nil, err
 		}
 	}
-	w, err := message.NewWriter(ctx, message.Options{Target: t, Appender: a, Tail: message.Tail{Expired: true, Store: store},
-		BatchBytes: writerBatch(t.Spec), Linger: message.DefaultLinger, StateHeartbeats: s.config.HeartbeatTopic != ""})
+	o := message.Options{Target: t, Appender: a, Tail: message.Tail{Expired: true, Store: store},
+		BatchBytes: writerBatch(t.Spec), Linger: message.DefaultLinger, StateHeartbeats: s.config.HeartbeatTopic != ""}
+	a.auditor.attach(&o)
+	w, err := message.NewWriter(ctx, o)
 	if err != nil {
 		return nil, problem(err, "partition %d: continuing after its checkpoint", t.Partition)
 	}
@@ -66,26 +79,31 @@ func (s *Sink) openSpread(ctx context.Context, t changefeed.Target) (changefeed.
 
 // newSpread returns an Appender, and what identifies the store.
 func (s *Sink) newSpread(ctx context.Context, t changefeed.Target) (a *spread, store string, err error) {
-	a = &spread{sink: s, target: t, topics: map[string]*shape{}, streams: map[place]*stream{}}
-	name, sample := a.topic(nil), &shape{limit: cmp.Or(s.config.MaxMessageBytes, fallbackMessageBytes)}
-	if n := int(s.learned.Load()); n != 0 {
-		sample.limit = min(sample.limit, n)
-	}
+	a = &spread{sink: s, target: t, streams: map[place]*stream{}, tableBytes: map[string]int{}}
+	a.mu.topics = map[string]*shape{}
+	name, sample := a.topic(nil), &shape{}
 	if !s.config.byTable() {
 		if sample, err = a.shape(ctx, name); err != nil {
 			return nil, "", err
 		}
+	}
+	// Without the id of a topic, only a new address tells that the topics are others.
+	store = cmp.Or(sample.id, strings.Join(s.config.Brokers, ",")+"/"+s.config.Template)
+	if a.auditor, err = s.openAuditor(ctx, &t, store); err != nil {
+		return nil, "", err
+	}
+	if s.config.byTable() {
+		sample.limit = s.expectedLimit()
 	}
 	model, err := s.stream(&t, name, sample, 0)
 	if err != nil {
 		return nil, "", err
 	}
 	a.max = model.MaxBytes()
-	// Without the id of a topic, only a new address tells that the topics are others.
-	return a, cmp.Or(sample.id, strings.Join(s.config.Brokers, ",")+"/"+s.config.Template), nil
+	return a, store, nil
 }
 
-// MaxBytes returns the room in a record batch of any of the topics.
+// MaxBytes returns the room in a record batch of the topic with the largest limit.
 func (a *spread) MaxBytes() int { return a.max }
 
 // Close has nothing to do: the connections belong to the sink.
@@ -144,10 +162,13 @@ func (a *spread) place(ctx context.Context, m *message.Message) (place, error) {
 
 // shape returns the properties of a topic, which is created if it is missing.
 func (a *spread) shape(ctx context.Context, topic string) (*shape, error) {
-	if known := a.topics[topic]; known != nil {
+	a.mu.Lock()
+	known, topics := a.mu.topics[topic], len(a.mu.topics)
+	a.mu.Unlock()
+	if known != nil {
 		return known, nil
 	}
-	if len(a.topics) >= mostTopics {
+	if topics >= mostTopics {
 		return nil, &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkConfig, Final: true,
 			What:   fmt.Sprintf("the keys have more than %d tables, and each has a topic of its own; the last one is %s", mostTopics, topic),
 			Action: "Choose tables (--table), or leave {table} out of the topic's name."}
@@ -156,7 +177,9 @@ func (a *spread) shape(ctx context.Context, topic string) (*shape, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.topics[topic] = &found
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.mu.topics[topic] = &found
 	return &found, nil
 }
 
@@ -169,7 +192,7 @@ func (a *spread) takeOver(ctx context.Context, parts map[place][]message.Message
 		if a.streams[to] != nil {
 			continue
 		}
-		s, err := a.stream(to)
+		s, err := a.stream(ctx, to)
 		if err != nil {
 			return err
 		}
@@ -194,20 +217,19 @@ func (a *spread) takeOver(ctx context.Context, parts map[place][]message.Message
 	return nil
 }
 
-func (a *spread) stream(to place) (*stream, error) {
-	s, err := a.sink.stream(&a.target, to.topic, a.topics[to.topic], to.partition)
+// stream returns a stream that isn't taken over yet.
+func (a *spread) stream(ctx context.Context, to place) (*stream, error) {
+	shape, err := a.shape(ctx, to.topic)
 	if err != nil {
 		return nil, err
 	}
-	beats := to.topic == a.sink.config.HeartbeatTopic
-	if s.MaxBytes() < a.max && !beats {
-		a.sink.learn(s.limit)
-		return nil, &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeMessageTooLarge, Action: actionReopen,
-			What: fmt.Sprintf("topic %s takes smaller messages than other topics: %d bytes", to.topic, s.limit)}
+	s, err := a.sink.stream(&a.target, to.topic, shape, to.partition)
+	if err != nil {
+		return nil, err
 	}
 	s.id.spread = fmt.Sprintf("/%s/%d", to.topic, to.partition)
-	if a.sink.config.byTable() || beats {
-		s.topicID = "" // the checkpoint can't tell which of many topics was deleted
+	if to.topic != a.sink.config.HeartbeatTopic { // the next heartbeat replaces a lost one
+		s.auditor = a.auditor
 	}
 	return s, nil
 }

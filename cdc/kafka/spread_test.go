@@ -130,7 +130,7 @@ func TestTopicForEachTable(t *testing.T) {
 		t.Errorf("another changefeed: %+v", *e)
 	}
 	for i := range mostTopics {
-		a.topics[fmt.Sprint(i)] = nil
+		a.mu.topics[fmt.Sprint(i)] = nil
 	}
 	if e := trouble(t, a.Append(within(t, testkit.Patience), batch(state("17:1", "g")))); !e.Final || !strings.Contains(e.What, "tables") {
 		t.Errorf("too many tables: %+v", *e)

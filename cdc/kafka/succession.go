@@ -125,9 +125,6 @@ func (a *spread) fenceAll(ctx context.Context) error {
 				continue
 			}
 		}
-		if _, err := a.shape(ctx, at.topic); err != nil {
-			return err
-		}
 		all[at] = nil
 	}
 	return a.takeOver(ctx, all)

@@ -50,11 +50,16 @@ func (s *stream) takeOver(ctx context.Context) (*tail, error) {
 		return nil, err
 	}
 	s.sink.log.Debug("kafka: takes a partition over", "topic", s.topic, "partition", s.partition, "producer", s.producer.id, "epoch", s.producer.epoch)
+	disruptions := s.sink.cluster.disruptions.Load()
 	fence, err := s.fence(ctx, &s.producer)
 	if err != nil {
 		return nil, err
 	}
-	s.producer.sequence, s.next = s.producer.after(1), fence+1
+	s.next = fence + 1
+	if err := s.addReceipt(ctx, disruptions); err != nil {
+		return nil, err
+	}
+	s.producer.sequence = s.producer.after(1)
 	t := newTail(s.id)
 	if err := s.readTail(ctx, t, fence); err != nil {
 		return nil, err

@@ -22,9 +22,10 @@ const (
 	createTimeout = 10 * time.Second
 	// brokersDefault asks for the brokers' default replication factor.
 	brokersDefault = -1
-	// fallbackMessageBytes is the limit if the broker doesn't report it. Kafka's default of
-	// max.message.bytes is 12 bytes more.
+	// fallbackMessageBytes is the limit if the broker doesn't report it. defaultMessageBytes is Kafka's default of
+	// max.message.bytes.
 	fallbackMessageBytes = 1 << 20
+	defaultMessageBytes  = fallbackMessageBytes + 12
 
 	configCleanup    = "cleanup.policy"
 	configMaxMessage = "max.message.bytes"
@@ -37,10 +38,13 @@ type shape struct {
 	id        string
 	compacted bool
 	// endless says that retention removes nothing: the topic keeps the last record of each key.
-	endless bool
-	limit   int // of a record batch, in bytes
+	// expires says the opposite. Neither is set if the settings can't be read.
+	endless, expires bool
+	limit            int // of a record batch, in bytes
 	// partitions are the numbers of the topic's partitions.
 	partitions []int
+	// elections is the sum of their leader epochs.
+	elections int64
 }
 
 // ensureTopic checks that the topic has at least as many partitions as least says, and returns its
@@ -55,7 +59,7 @@ func (cl *cluster) ensureTopic(ctx context.Context, c *Config, topic string, lea
 		refused := code(known.Topics[0].ErrorCode)
 		if refused == kafkago.UnknownTopicOrPartition {
 			if !c.Create {
-				return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeTopic,
+				return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeTopic, Err: errNoTopic,
 					What:   fmt.Sprintf("topic %s doesn't exist, and the sink's URI says create=false", topic),
 					Action: fmt.Sprintf("Create it with %d partitions, or say create=true.", partitions)}
 			}
@@ -72,7 +76,8 @@ func (cl *cluster) ensureTopic(ctx context.Context, c *Config, topic string, lea
 			Action: fmt.Sprintf("Name another topic in the sink's URI, or add partitions to this one: kafka-topics.sh --alter --topic %s --partitions %d.", topic, least)}
 	}
 	s, err := cl.shapeOf(ctx, c, topic)
-	for n := range known.Topics[0].Partitions {
+	for n, p := range known.Topics[0].Partitions {
+		s.elections += int64(p.LeaderEpoch)
 		s.partitions = append(s.partitions, n)
 	}
 	if err == nil {
@@ -122,6 +127,7 @@ func (cl *cluster) shapeOf(ctx context.Context, c *Config, topic string) (shape,
 			return err
 		}
 		s.compacted, s.endless = hasCompact(settings[configCleanup]), settings[configCleanup] == policyCompact
+		s.expires = !s.endless
 		if n, err := strconv.Atoi(settings[configMaxMessage]); err == nil {
 			s.limit = n
 		}

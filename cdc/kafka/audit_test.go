@@ -1,0 +1,137 @@
+package kafka
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	kafkago "github.com/segmentio/kafka-go"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/message"
+)
+
+func appendStates(t *testing.T, a *spread, keys ...string) {
+	t.Helper()
+	for _, key := range keys {
+		if err := a.Append(within(t, testkit.Patience), batch(state(key, `{"key":"`+key+`"}`))); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// lossAfter returns the loss that the next owner would find.
+func lossAfter(t *testing.T, a *spread) string {
+	t.Helper()
+	next := a.target
+	next.Receipts = a.auditor.Receipts()
+	found, err := a.sink.openAuditor(within(t, testkit.Patience), &next, next.Store)
+	if err != nil || !found.resumed {
+		t.Fatalf("receipts %q: %v", next.Receipts, err)
+	}
+	return found.lost
+}
+
+func TestCleanupIsNoLoss(t *testing.T) {
+	for name, query := range map[string]string{
+		"compaction": "topic-config.segment.ms=100&topic-config.min.cleanable.dirty.ratio=0.001",
+		"retention":  "topic-config.retention.ms=500&topic-config.segment.ms=100",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			topic := topicOf(t)
+			uri := shared(t).uri(topic+"{table}", query)
+			first, second := spreadOwner(t, uri, 0, 1, nil), spreadOwner(t, uri, 0, 2, nil)
+			appendStates(t, first, "a:1")
+			testkit.Eventually(t, "the removal of the first owner's batches", func() bool {
+				appendStates(t, second, "a:1")
+				c := batchReader{cluster: first.sink.cluster, topic: topic + "a", offset: 1}
+				defer c.close()
+				_, err := c.batch(t.Context(), 0)
+				return errors.Is(err, errOffset) || c.info.offset > 1
+			})
+			if lost := lossAfter(t, first); lost != "" {
+				t.Error(lost)
+			}
+			if noted := first.target.Meter.Uncompacted.Load() != nil; noted != (name == "retention") {
+				t.Errorf("noted as not compacted: %v", noted)
+			}
+		})
+	}
+}
+
+// After a loss, other writers of the partition may fill its offsets again. A later record mustn't hide that.
+func TestLossUnderOtherRecords(t *testing.T) {
+	uri := shared(t).uri(topicOf(t), "")
+	a, sibling := spreadOwner(t, uri, 0, 1, nil), spreadOwner(t, uri, 1, 1, nil)
+	appendStates(t, a, "k")
+	appendStates(t, sibling, "k", "k")
+	for at, r := range a.auditor.mu.receipts {
+		r.next += 2 // as if the sibling's record had taken the offset
+		a.auditor.putLocked(at, r)
+	}
+	a.sink.cluster.drop(shared(t).addr)
+	if e := trouble(t, a.Append(t.Context(), batch(state("k", "v")))); e.Code != changefeed.CodeSinkBehind || e.Final {
+		t.Errorf("the next append: %+v", *e)
+	}
+	if lost := lossAfter(t, a); !strings.Contains(lost, "lost records") {
+		t.Errorf("the next owner finds %q", lost)
+	}
+}
+
+func TestDeletedTopicOfTable(t *testing.T) {
+	t.Parallel()
+	b, topic, ctx := shared(t), topicOf(t), within(t, testkit.Patience)
+	a := spreadOwner(t, b.uri(topic+"{table}", ""), 0, 1, nil)
+	appendStates(t, a, "a:1", "b:1")
+	remake(t, b, topic+"a")
+	if e := trouble(t, a.auditor.Watch(ctx)); !strings.Contains(e.What, "a was deleted") || e.Final {
+		t.Errorf("an idle writer: %+v", *e)
+	}
+	if lost := lossAfter(t, a); !strings.Contains(lost, "a was deleted") {
+		t.Errorf("the next owner finds %q", lost)
+	}
+	if _, err := b.admin().DeleteTopics(ctx, &kafkago.DeleteTopicsRequest{Topics: []string{topic + "a"}}); err != nil {
+		t.Fatal(err)
+	}
+	testkit.Eventually(t, "the missing topic", func() bool { return strings.HasSuffix(lossAfter(t, a), "was deleted") })
+}
+
+// A sweep relies on the records that it reads, so it takes their receipt.
+func TestSweepTakesReceipts(t *testing.T) {
+	uri, ctx := shared(t).uri(topicOf(t), ""), within(t, testkit.Patience)
+	first, second := spreadOwner(t, uri, 0, 1, nil), spreadOwner(t, uri, 0, 2, nil)
+	appendStates(t, first, "k")
+	records, err := second.List(ctx)
+	if err == nil {
+		_, err = records(ctx, func(*message.Message) error { return nil })
+	}
+	if got, want := second.auditor.Receipts(), first.auditor.Receipts(); err != nil || got != want {
+		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}
+
+func TestNewestReceiptsAreSaved(t *testing.T) {
+	const n = 5000
+	all := map[place]receipt{}
+	for i := range n {
+		all[place{fmt.Sprint("t", i/3), uint32(i % 3)}] = receipt{0xabc, int64(i), 0xdef, unchecked, int64(i + 1 - n)}
+	}
+	text := formatReceipts(all)
+	saved, err := parseReceipts(text)
+	if err != nil || len(text) > changefeed.MaxReceiptBytes || len(saved) < 1000 {
+		t.Fatalf("%d receipts in %d bytes: %v", len(saved), len(text), err)
+	}
+	for at, r := range saved {
+		if r != all[at] {
+			t.Fatalf("%v: got %+v, want %+v", at, r, all[at])
+		}
+	}
+	for _, bad := range []string{"2-17", "/1:2:3:4", "t/1:2"} {
+		if _, err := parseReceipts(bad); err == nil {
+			t.Errorf("%q is accepted", bad)
+		}
+	}
+}
