@@ -201,3 +201,13 @@ cluster: log-read, source-unreachable (note)
 		t.Error(b.String())
 	}
 }
+
+func TestUncompactedTopicIsOneNote(t *testing.T) {
+	s := status()
+	p := s.Progress[0]
+	p.Uncompacted = "users"
+	s.Partitions, s.Progress[0], s.Progress[1], s.Owners[1] = 2, p, p, s.Owners[0]
+	if all := Examine(s, nil, now); len(all) != 1 || all[0].Code != codeNotCompacted || !Well(all) {
+		t.Errorf("got %+v", all)
+	}
+}
