@@ -159,7 +159,7 @@ func progressToPB(p *changefeed.Progress) *adminpb.Progress {
 	pb := &adminpb.Progress{
 		Position: positionToPB(p.Position), Chain: p.Chain[:], Time: p.Time, Forced: p.Forced,
 		State: string(p.State), Generation: p.Generation, Owner: p.Owner, Epoch: p.Epoch, Updated: p.Updated, Figures: figuresToPB(&p.Figures),
-		History: uint64(p.History), Revision: p.Revision, MaskMatches: p.MaskMatches,
+		History: uint64(p.History), Revision: p.Revision, MaskMatches: p.MaskMatches, Uncompacted: p.Uncompacted,
 	}
 	if g := p.Gap; g != nil {
 		pb.Gap = &adminpb.Gap{After: positionToPB(g.After), From: g.From, Through: positionToPB(g.Through), Until: g.Until,
@@ -176,7 +176,7 @@ func progressFromPB(pb *adminpb.Progress) (changefeed.Progress, error) {
 		Position: positionFromPB(pb.Position), Time: pb.Time, Forced: pb.Forced,
 		State: changefeed.State(pb.State), Generation: pb.Generation, Owner: pb.Owner, Epoch: pb.Epoch, Updated: pb.Updated,
 		Figures: figuresFromPB(pb.GetFigures()), History: event.History(pb.History), Revision: pb.Revision,
-		MaskMatches: pb.MaskMatches,
+		MaskMatches: pb.MaskMatches, Uncompacted: pb.Uncompacted,
 	}
 	if copy(p.Chain[:], pb.Chain) != len(pb.Chain) || len(pb.Chain) != len(p.Chain) {
 		return p, fmt.Errorf("chain of %d bytes, want %d", len(pb.Chain), len(p.Chain))

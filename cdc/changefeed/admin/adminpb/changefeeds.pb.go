@@ -785,6 +785,7 @@ type Progress struct {
 	History       uint64                 `protobuf:"fixed64,12,opt,name=history,proto3" json:"history,omitempty"` // of position; zero: unknown
 	Gap           *Gap                   `protobuf:"bytes,13,opt,name=gap,proto3" json:"gap,omitempty"`
 	Revision      uint64                 `protobuf:"varint,14,opt,name=revision,proto3" json:"revision,omitempty"`
+	Uncompacted   string                 `protobuf:"bytes,15,opt,name=uncompacted,proto3" json:"uncompacted,omitempty"`
 	MaskMatches   []uint64               `protobuf:"varint,16,rep,packed,name=mask_matches,json=maskMatches,proto3" json:"mask_matches,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -916,6 +917,13 @@ func (x *Progress) GetRevision() uint64 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *Progress) GetUncompacted() string {
+	if x != nil {
+		return x.Uncompacted
+	}
+	return ""
 }
 
 func (x *Progress) GetMaskMatches() []uint64 {
@@ -1968,7 +1976,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\bprogress\x18\x02 \x01(\v2\x1d.zankv.changefeed.v1.ProgressR\bprogress\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\x12\x1f\n" +
 	"\vowner_epoch\x18\x04 \x01(\x04R\n" +
-	"ownerEpoch\"\xf8\x03\n" +
+	"ownerEpoch\"\x9a\x04\n" +
 	"\bProgress\x129\n" +
 	"\bposition\x18\x01 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\bposition\x12\x14\n" +
 	"\x05chain\x18\x02 \x01(\fR\x05chain\x12\x12\n" +
@@ -1986,7 +1994,8 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\afigures\x18\v \x01(\v2\x1c.zankv.changefeed.v1.FiguresR\afigures\x12\x18\n" +
 	"\ahistory\x18\f \x01(\x06R\ahistory\x12*\n" +
 	"\x03gap\x18\r \x01(\v2\x18.zankv.changefeed.v1.GapR\x03gap\x12\x1a\n" +
-	"\brevision\x18\x0e \x01(\x04R\brevision\x12!\n" +
+	"\brevision\x18\x0e \x01(\x04R\brevision\x12 \n" +
+	"\vuncompacted\x18\x0f \x01(\tR\vuncompacted\x12!\n" +
 	"\fmask_matches\x18\x10 \x03(\x04R\vmaskMatches\"\x87\x02\n" +
 	"\x03Gap\x123\n" +
 	"\x05after\x18\x01 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\x05after\x12\x12\n" +
