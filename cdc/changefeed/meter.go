@@ -6,6 +6,10 @@ import "sync/atomic"
 // read them. Times are in nanoseconds.
 type Meter struct {
 	Events, Mutations, Filtered, Messages, Bytes, Retries, Snapshots atomic.Uint64
+	// TooLarge counts the records that say too_large in place of a value.
+	TooLarge atomic.Uint64
+	// MaskMatches becomes Progress.MaskMatches. It is nil if nobody counts.
+	MaskMatches *[]atomic.Uint64
 	// Buffered is the number of bytes that the writer holds and that aren't durable yet.
 	Buffered atomic.Int64
 
@@ -31,6 +35,8 @@ type Meter struct {
 	// Doubt is an *Error that says why the sink is unsuitable for the changefeed, although it
 	// accepts everything; nil if it is suitable.
 	Doubt atomic.Pointer[Error]
+	// Uncompacted names a Kafka topic of state records whose retention removes records; nil if none is known.
+	Uncompacted atomic.Pointer[string]
 	// Room becomes Progress.Room. Each new pointer costs a save.
 	Room atomic.Pointer[Room]
 }

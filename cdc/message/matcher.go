@@ -39,11 +39,7 @@ type pattern struct{ glob, prefix []byte }
 func Compile(f changefeed.Filter, cluster string) (*Matcher, error) {
 	m := &Matcher{all: f.IsZero(), cluster: cluster, anyOp: len(f.Ops) == 0, tables: setOf(f.Tables), only: map[string]bool{}, not: map[string]bool{}}
 	for _, p := range f.Keys {
-		prefix := p
-		if i := strings.IndexAny(p, `*?[\`); i >= 0 {
-			prefix = p[:i]
-		}
-		m.patterns = append(m.patterns, pattern{[]byte(p), []byte(prefix)})
+		m.patterns = append(m.patterns, pattern{[]byte(p), []byte(literalPrefix(p))})
 	}
 	for _, name := range f.Ops {
 		if !event.IsOp(strings.TrimPrefix(name, "!")) {
@@ -67,6 +63,14 @@ func Compile(f changefeed.Filter, cluster string) (*Matcher, error) {
 	return m, nil
 }
 
+// literalPrefix returns a prefix of all names that match a pattern.
+func literalPrefix(pattern string) string {
+	if i := strings.IndexAny(pattern, `*?[\`); i >= 0 {
+		return pattern[:i]
+	}
+	return pattern
+}
+
 func setOf(names []string) map[string]bool {
 	set := make(map[string]bool, len(names))
 	for _, name := range names {
@@ -85,8 +89,11 @@ func (f *Matcher) Match(m *event.Mutation, names event.Names) bool {
 	case m.Op == event.OpRange:
 		return f.inRange(m.Key, m.Value)
 	}
-	return f.table(m.Key) && f.key(m.Key)
+	return f.selects(m.Key)
 }
+
+// selects reports whether a key passes the tables and the patterns.
+func (f *Matcher) selects(key []byte) bool { return f.table(key) && f.key(key) }
 
 func (f *Matcher) origin(m *event.Mutation, names event.Names) bool {
 	if len(f.only)+len(f.not) == 0 {

@@ -240,7 +240,7 @@ func (w *Writer) readStates(ctx context.Context, keys [][]byte, content bool) er
 	return w.copyStates(ctx, rows, keys, content)
 }
 
-// copyStates appends the records of readStates. Keys without a row are gone.
+// copyStates appends the records of readStates. Keys without a row are gone, and so are excluded ones.
 func (w *Writer) copyStates(ctx context.Context, rows changefeed.Rows, keys [][]byte, content bool) error {
 	at := rows.Base().Stamp
 	gone := func(n int) error {
@@ -271,7 +271,7 @@ func (w *Writer) copyStates(ctx context.Context, rows changefeed.Rows, keys [][]
 			if err := gone(below); err != nil {
 				return err
 			}
-			if found {
+			if found && w.carries(m.Key) {
 				keys = keys[1:]
 			}
 		}
@@ -324,18 +324,23 @@ func (w *Writer) endState(ctx context.Context) error {
 	}
 	r.open = false
 	defer r.content.Begin()
+	limit, err := w.limitOf(ctx, r.Key)
+	if err != nil {
+		return err
+	}
 	r.Content = nil
 	there := true
-	if r.bytes <= w.maxBytes {
+	if r.bytes <= limit {
 		if r.Content, there = r.content.AppendState(s.value[:0], r.Key, s.format.Schemas); !there {
 			r.Content = nil // all fields are dropped
 		}
 		s.value = r.Content
 	}
-	if size := len(r.Content) + w.fixed + len(r.Key); there && (r.Content == nil || size > w.maxBytes) {
+	if size := len(r.Content) + w.fixed + len(r.Key); there && (r.Content == nil || size > limit) {
 		if w.large == changefeed.Fail {
-			return w.tooLarge(r.Key, uint64(max(size, r.bytes)), r.At.Position)
+			return w.tooLarge(r.Key, uint64(max(size, r.bytes)), limit, r.At.Position)
 		}
+		w.meter.TooLarge.Add(1)
 		r.Content = event.AppendLargeState(nil, r.Key, r.kind)
 		if w.large == changefeed.Reference {
 			r.Content = append(event.AppendRead(r.Content[:len(r.Content)-1], r.kind, r.Key), '}')
@@ -369,10 +374,14 @@ func (w *Writer) state(ctx context.Context, r *event.StateRow) error {
 	} else if r.Content == nil {
 		m.Kind = StateGone
 	}
-	key = ShortKey(key, w.maxBytes)
+	limit, err := w.limitOf(ctx, r.Key)
+	if err != nil {
+		return err
+	}
+	key = ShortKey(key, limit)
 	if r.Content != nil || format.Debezium || format.Old || lines {
 		size := int64(w.fixed + len(key) + len(r.Content))
-		if size+int64(len(r.Old)) > int64(w.maxBytes) {
+		if size+int64(len(r.Old)) > int64(limit) {
 			r.Old = nil
 		}
 		size += int64(max(len(r.Old), 2*len(key)))
@@ -404,15 +413,21 @@ func (w *Writer) beginStateSnapshot(ctx context.Context, base *changefeed.Base) 
 	return err
 }
 
-func (w *Writer) stateRows(ctx context.Context, ev *event.Event, names event.Names) error {
+func (w *Writer) stateRows(ctx context.Context, ev *event.Event) error {
 	for i := range ev.Mutations {
-		if m := &ev.Mutations[i]; w.matcher.Match(m, names) && !w.masks.drops(m.Key) {
-			if err := w.beginState(ctx, m, &w.snap.base, w.snap.time, true); err != nil {
-				return w.failUnless(ctx, err)
-			}
+		if err := w.snapshotRow(ctx, &ev.Mutations[i], &w.snap.base, w.snap.time); err != nil {
+			return w.failUnless(ctx, err)
 		}
 	}
 	return nil
+}
+
+// snapshotRow takes a row of a snapshot or a backfill.
+func (w *Writer) snapshotRow(ctx context.Context, m *event.Mutation, at *event.Stamp, time int64) error {
+	if !w.carries(m.Key) {
+		return nil
+	}
+	return w.beginState(ctx, m, at, time, true)
 }
 
 func (w *Writer) endStateSnapshot(ctx context.Context) error {

@@ -20,6 +20,8 @@ type Status struct {
 	State      changefeed.State
 	// SinkProblem is why a new changefeed's sink couldn't be used, or "".
 	SinkProblem string
+	// Warnings name the masks of a new or updated changefeed that may hide nothing.
+	Warnings []string
 }
 
 func specToPB(s *changefeed.Spec) *adminpb.Spec {
@@ -30,7 +32,7 @@ func specToPB(s *changefeed.Spec) *adminpb.Spec {
 		Records: string(s.Records), Schemas: s.Schemas, Large: string(s.Large), Partitioner: string(s.Partitioner), Masks: masksToPB(s.Masks),
 		OldValue: s.OldValue, PlainKeys: s.PlainKeys, Handover: s.Handover, Takeover: takeoverToPB(s.Takeover),
 		AllDatabases: s.AllDatabases, Parent: s.Parent, OnGap: string(s.OnGap), GapsAccepted: s.GapsAccepted,
-		OnGrowth: string(s.OnGrowth), Layout: s.Layout,
+		OnGrowth: string(s.OnGrowth), Layout: s.Layout, Revisions: revisionsToPB(s.Revisions),
 	}
 }
 
@@ -46,7 +48,26 @@ func specFromPB(s *adminpb.Spec) changefeed.Spec {
 		AllDatabases: s.GetAllDatabases(), Parent: s.GetParent(),
 		OnGap: changefeed.OnGap(s.GetOnGap()), GapsAccepted: s.GetGapsAccepted(),
 		OnGrowth: changefeed.OnGrowth(s.GetOnGrowth()), Layout: s.GetLayout(),
+		Revisions: revisionsFromPB(s.GetRevisions()),
 	}
+}
+
+func revisionsToPB(revisions []changefeed.Revision) (all []*adminpb.Revision) {
+	for i, r := range revisions {
+		if all = append(all, &adminpb.Revision{Generation: r.Generation}); r.Before != nil {
+			all[i].Before = filterToPB(r.Before)
+		}
+	}
+	return all
+}
+
+func revisionsFromPB(revisions []*adminpb.Revision) (all []changefeed.Revision) {
+	for i, r := range revisions {
+		if all = append(all, changefeed.Revision{Generation: r.GetGeneration()}); r.GetBefore() != nil {
+			all[i].Before = new(filterFromPB(r.Before))
+		}
+	}
+	return all
 }
 
 func takeoverToPB(t *changefeed.Takeover) *adminpb.Takeover {
@@ -65,14 +86,14 @@ func takeoverFromPB(t *adminpb.Takeover) *changefeed.Takeover {
 
 func masksToPB(masks []changefeed.Mask) (all []*adminpb.Mask) {
 	for _, m := range masks {
-		all = append(all, &adminpb.Mask{Path: m.Path, Drop: m.Drop, Text: m.Text})
+		all = append(all, &adminpb.Mask{Path: m.Path, Field: m.Field, Drop: m.Drop, Text: m.Text})
 	}
 	return all
 }
 
 func masksFromPB(masks []*adminpb.Mask) (all []changefeed.Mask) {
 	for _, m := range masks {
-		all = append(all, changefeed.Mask{Path: m.GetPath(), Drop: m.GetDrop(), Text: m.GetText()})
+		all = append(all, changefeed.Mask{Path: m.GetPath(), Field: m.GetField(), Drop: m.GetDrop(), Text: m.GetText()})
 	}
 	return all
 }
@@ -108,7 +129,7 @@ func statusToPB(s *Status) *adminpb.Changefeed {
 
 func statusFromPB(pb *adminpb.Changefeed) (Status, error) {
 	s := Status{Partitions: pb.GetPartitions(), State: changefeed.State(pb.GetState()), SinkProblem: pb.GetSinkProblem()}
-	s.Spec = specFromPB(pb.GetSpec())
+	s.Spec, s.Warnings = specFromPB(pb.GetSpec()), pb.GetWarnings()
 	s.Progress, s.Owners = map[uint32]changefeed.Progress{}, map[uint32]changefeed.Owner{}
 	for _, p := range pb.GetBegun() {
 		if p.Owner != "" {
@@ -138,7 +159,7 @@ func progressToPB(p *changefeed.Progress) *adminpb.Progress {
 	pb := &adminpb.Progress{
 		Position: positionToPB(p.Position), Chain: p.Chain[:], Time: p.Time, Forced: p.Forced,
 		State: string(p.State), Generation: p.Generation, Owner: p.Owner, Epoch: p.Epoch, Updated: p.Updated, Figures: figuresToPB(&p.Figures),
-		History: uint64(p.History),
+		History: uint64(p.History), Revision: p.Revision, MaskMatches: p.MaskMatches, Uncompacted: p.Uncompacted,
 	}
 	if g := p.Gap; g != nil {
 		pb.Gap = &adminpb.Gap{After: positionToPB(g.After), From: g.From, Through: positionToPB(g.Through), Until: g.Until,
@@ -154,7 +175,8 @@ func progressFromPB(pb *adminpb.Progress) (changefeed.Progress, error) {
 	p := changefeed.Progress{
 		Position: positionFromPB(pb.Position), Time: pb.Time, Forced: pb.Forced,
 		State: changefeed.State(pb.State), Generation: pb.Generation, Owner: pb.Owner, Epoch: pb.Epoch, Updated: pb.Updated,
-		Figures: figuresFromPB(pb.GetFigures()), History: event.History(pb.History),
+		Figures: figuresFromPB(pb.GetFigures()), History: event.History(pb.History), Revision: pb.Revision,
+		MaskMatches: pb.MaskMatches, Uncompacted: pb.Uncompacted,
 	}
 	if copy(p.Chain[:], pb.Chain) != len(pb.Chain) || len(pb.Chain) != len(p.Chain) {
 		return p, fmt.Errorf("chain of %d bytes, want %d", len(pb.Chain), len(p.Chain))

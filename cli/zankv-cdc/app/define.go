@@ -115,7 +115,9 @@ func createCommand() *cli.Command {
 			Usage: "`HOW` to send values that are too large for a message: split (several messages), skip-value " +
 				"(a message that says so), reference (also names the command that reads the value), or fail"},
 		&cli.StringFlag{Name: "partitioner", DefaultText: "the key's partition in the namespace", Usage: "`murmur2` puts each state record into the partition of a Kafka topic where Java clients put its key"},
-		&cli.StringSliceFlag{Name: "mask", Usage: "replace values in state records with a hash or a text: `PATTERN:FIELD[=TEXT]`, as user:*:email, names fields of hashes, streams and JSON documents, and also whole keys; separated by commas; may be repeated"},
+		&cli.StringSliceFlag{Name: "mask", Usage: "replace values in state records with a hash or a text: " +
+			"`PATTERN:FIELD[=TEXT]`, as user:*:email, names fields of hashes, streams and JSON documents, " +
+			"and also whole keys; write \\: for a colon in FIELD; separated by commas; may be repeated"},
 		&cli.StringSliceFlag{Name: "drop-field", Usage: "drop fields from state records: `PATTERN:FIELD` as in --mask"}}
 	return &cli.Command{
 		Name:        "create",
@@ -144,6 +146,10 @@ func create(c *cli.Context) error {
 		}
 		databases := databasesAfterChange(c, client, &s)
 		warnOfLibraries(c, &s.Spec)
+		if s.Spec.Records == changefeed.States {
+			printWarnings(c, streamsWarning)
+		}
+		printWarnings(c, s.Warnings...)
 		if c.Bool("json") {
 			return feeds.JSON(c.App.Writer, feeds.ObjectOf(&s, time.Now(), databases...))
 		}
@@ -159,6 +165,16 @@ func create(c *cli.Context) error {
 		}
 		return say(c, "to see its state: zankv-cdc changefeed query -c %s", s.Spec.ID)
 	})
+}
+
+// streamsWarning doesn't depend on the existing keys, because an outbox is often created after its changefeed.
+const streamsWarning = "state records combine a stream's changes, so an entry that is soon deleted may never " +
+	`arrive. To get every entry, use --records changes: see "An outbox" in deployments/manual/consuming.md`
+
+func printWarnings(c *cli.Context, warnings ...string) {
+	for _, w := range warnings {
+		fmt.Fprintln(c.App.ErrWriter, "warning:", term.Plain(w))
+	}
 }
 
 // definition reads the definition of a new changefeed from the options.
@@ -214,17 +230,18 @@ func definition(c *cli.Context) (changefeed.Spec, error) {
 // masks reads what is to be hidden from the options.
 func masks(c *cli.Context) (all []changefeed.Mask) {
 	for _, m := range program.List(c.StringSlice("mask"), true) {
-		path, text, _ := strings.Cut(m, "=")
-		all = append(all, changefeed.Mask{Path: path, Text: text})
+		all = append(all, changefeed.ParseMask(m, false))
 	}
 	for _, path := range program.List(c.StringSlice("drop-field"), true) {
-		all = append(all, changefeed.Mask{Path: path, Drop: true})
+		all = append(all, changefeed.ParseMask(path, true))
 	}
 	return all
 }
 
 const updateDescription = `Only the given options change; any of --table, --key, --op and --origin replaces the whole filter. The workers then restart from their
 checkpoints; a new sink first gets a snapshot of the state. --sink-uri, --from and --format can only be changed while the changefeed is paused.
+With state records, the sink gets the keys that a new filter adds, and loses those that it excludes. In Kafka, another
+--format needs a new topic.
 Asks for confirmation on a terminal; elsewhere it needs --no-confirm.
 
 Examples:
@@ -281,6 +298,7 @@ func update(c *cli.Context) error {
 			return err
 		}
 		databases := databasesAfterChange(c, client, &s)
+		printWarnings(c, s.Warnings...)
 		if c.Bool("json") {
 			return feeds.JSON(c.App.Writer, feeds.ObjectOf(&s, time.Now(), databases...))
 		}
