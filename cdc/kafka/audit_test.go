@@ -46,7 +46,9 @@ func TestCleanupIsNoLoss(t *testing.T) {
 			first, second := spreadOwner(t, uri, 0, 1, nil), spreadOwner(t, uri, 0, 2, nil)
 			appendStates(t, first, "a:1")
 			testkit.Eventually(t, "the removal of the first owner's batches", func() bool {
-				appendStates(t, second, "a:1")
+				if name == "compaction" {
+					appendStates(t, second, "a:1")
+				}
 				c := batchReader{cluster: first.sink.cluster, topic: topic + "a", offset: 1}
 				defer c.close()
 				_, err := c.batch(t.Context(), 0)

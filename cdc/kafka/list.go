@@ -67,8 +67,8 @@ func (a *spread) listing(ctx context.Context) (*listing, error) {
 	return l, nil
 }
 
-// relyOn adds a receipt for records that a sweep has read. They may be tombstones of an ancestor or of another cluster,
-// in a partition that this writer never writes to.
+// relyOn adds a receipt for records that a sweep has read. They may be tombstones of an ancestor or of another
+// cluster, in a partition that this writer never writes to.
 func (a *spread) relyOn(ctx context.Context, at place, r receipt) error {
 	shape, err := a.shape(ctx, at.topic)
 	if err != nil {

@@ -29,7 +29,7 @@ type Sink struct {
 	cluster *cluster
 	memory  *memory
 	log     *slog.Logger
-	catalog catalog
+	catalog *catalog
 	// byKey says that a record's key chooses its partition.
 	byKey bool
 	// spec is nil if the sink wasn't opened for a definition.
@@ -46,7 +46,7 @@ func New(c *Config, logger *slog.Logger) (*Sink, error) {
 		return nil, err
 	}
 	logger = cmp.Or(logger, slog.New(slog.DiscardHandler))
-	return &Sink{config: c, cluster: cl, memory: newMemory(), log: logger}, nil
+	return &Sink{config: c, cluster: cl, memory: newMemory(), log: logger, catalog: &catalog{}}, nil
 }
 
 // OpenSpec is New for a definition, as a worker needs it. Errors are *changefeed.Error.

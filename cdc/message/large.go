@@ -38,7 +38,8 @@ func (w *Writer) appendMutation(ctx context.Context, m *Message, key []byte, mut
 // tooLarge returns the error that stops a changefeed at a large value.
 func (w *Writer) tooLarge(key []byte, size uint64, limit int, at event.Position) error {
 	return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeMessageTooLarge, Final: true,
-		What: fmt.Sprintf("key %.80q at %s takes at least %d bytes, and a message of the sink at most %d", key, at, size, limit),
+		What: fmt.Sprintf("key %.80q at %s takes at least %d bytes, and a message of the sink at most %d",
+			key, at, size, limit),
 		Action: "raise the sink's limit (for Kafka the topic's max.message.bytes) and resume; or create the changefeed with --large " +
 			string(changefeed.SkipValue) + " or " + string(changefeed.Reference)}
 }
