@@ -2,6 +2,7 @@ package verify
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 
@@ -9,6 +10,9 @@ import (
 	"github.com/zankv/zankv/cdc/kafka"
 	"github.com/zankv/zankv/cdc/message"
 )
+
+// ErrStates means that a topic has records of state. They have no chain, so only the cluster can confirm them.
+var ErrStates = errors.New("the topic has records of state, which zankv-cdc verify --nodes compares with the cluster")
 
 // topic checks all messages that a Kafka topic has at the beginning of the check, one of its
 // partitions after the other.
@@ -91,6 +95,9 @@ func (r *run) messages(in messages, all *eras, cut bool) error {
 		}
 		if err != nil {
 			return err
+		}
+		if m.Kind.OfStates() && r.report.Lines == 0 {
+			return ErrStates
 		}
 		o := in.origin()
 		if joins[o] == nil {

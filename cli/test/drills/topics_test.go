@@ -102,9 +102,13 @@ func (d *drill) verifyTopic() {
 			}
 			return err
 		})
-		if t != states {
-			d.run("zankv-cdc verify " + d.topic + t.id)
+		line := "zankv-cdc verify " + d.topic + t.id
+		if t == states && d.standby.alive() && d.standbyHasTopics() {
+			line += " --nodes " + d.standby.GRPC
+		} else if t == states {
+			line += " --nodes " + d.primary.GRPC
 		}
+		d.run(line)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/url"
 	"os"
 	"strings"
@@ -14,7 +15,9 @@ import (
 	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/verify"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
+	"github.com/zankv/zankv/cli/internal/cdc/statecheck"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
 )
@@ -32,9 +35,13 @@ A stream may mix partitions. A stream alone can't show that events are missing a
 and --until name the positions expected there. The report has each partition's last position and chain. Give them to
 --from to check the events that follow.
 
+A Kafka topic of state records has no chain. It is compared with the cluster in --nodes: each key's last record must
+have its content, after the changefeed's filter and masks. SOURCE may have {table}.
+
 Examples:
    zankv-cdc tail --nodes 10.0.0.1:12382 --partition all | zankv-cdc verify -
    zankv-cdc verify 'kafka://10.0.0.9:9092/dc-a.default' --allow-replays
+   zankv-cdc verify kafka://10.0.0.9:9092/users --nodes 10.0.0.1:12382
    zankv-cdc verify --nodes 10.0.0.1:12382 --namespace default --json | jq -r '.partitions[] | "\(.partition) \
      \(.last) \(.chain)"'
 
@@ -42,6 +49,7 @@ Exit codes:
    0  the stream is intact
    1  something is wrong or missing (the report names the position), or an error
    2  invalid command line
+   4  the cluster has no changefeed for a topic of state records
    5  SOURCE couldn't be reached`
 
 func verifyCommand() *cli.Command {
@@ -56,7 +64,10 @@ func verifyCommand() *cli.Command {
 			&cli.StringFlag{Name: "until", Usage: "`POSITION` that the stream must reach, with an event or a heartbeat; for several partitions a list"},
 			nodesFlag(), namespaceFlag(), partitionsFlag(),
 			&cli.StringFlag{Name: "cluster", Usage: "cluster `ID` to substitute for {cluster} in SOURCE"},
-			&cli.StringFlag{Name: "changefeed-id", Aliases: []string{"c"}, Usage: "changefeed `ID` to substitute for {changefeed} in SOURCE"},
+			&cli.StringFlag{Name: "changefeed-id", Aliases: []string{"c"},
+				Usage: "changefeed `ID` to substitute for {changefeed} in SOURCE, or that writes its state records"},
+			&cli.DurationFlag{Name: "wait", Value: 10 * time.Second,
+				Usage: "`TIME` for which a topic of state records may differ from the cluster"},
 			&cli.BoolFlag{Name: "quiet", Aliases: []string{"q"}, Usage: "don't show progress on the terminal"}, jsonFlag(),
 		},
 		Action: runVerify,
@@ -64,6 +75,10 @@ func verifyCommand() *cli.Command {
 }
 
 func runVerify(c *cli.Context) error {
+	if source := c.Args().First(); c.NArg() == 1 && strings.HasPrefix(source, "kafka://") &&
+		(c.IsSet("nodes") && !fromEnvironment(c) || strings.Contains(source, "{table}")) {
+		return verifyStates(c, source)
+	}
 	source, err := verifySource(c)
 	if err != nil {
 		return err
@@ -82,6 +97,39 @@ func runVerify(c *cli.Context) error {
 	if shown {
 		fmt.Fprint(c.App.ErrWriter, term.Line)
 	}
+	if errors.Is(err, verify.ErrStates) {
+		return verifyStates(c, source)
+	}
+	return showVerdict(c, report, err)
+}
+
+// verifyStates compares a topic of state records with the cluster.
+func verifyStates(c *cli.Context, source string) error {
+	for _, flag := range []string{"from", "until", "partition"} {
+		if c.IsSet(flag) {
+			return misused(c, flag, errors.New("a comparison with the cluster covers the whole topic"))
+		}
+	}
+	nodes, err := addresses(c)
+	if err != nil {
+		return err
+	}
+	cluster := client.Dial(nodes)
+	defer cluster.Close()
+	report, err := statecheck.Run(c.Context, statecheck.Options{
+		Source: source, Cluster: cluster, Changefeed: c.String("changefeed-id"), Namespace: c.String("namespace"),
+		Patience: c.Duration("wait"),
+	})
+	return showVerdict(c, report, err)
+}
+
+// verdict is the report of either kind of check.
+type verdict interface {
+	OK() bool
+	WriteText(io.Writer) error
+}
+
+func showVerdict(c *cli.Context, report verdict, err error) error {
 	if err != nil {
 		return stopped(c.Context, err)
 	}
