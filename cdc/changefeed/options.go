@@ -49,10 +49,16 @@ func (s *Spec) ByTable() bool {
 }
 
 // HeartbeatsApart reports whether heartbeats have a topic of their own.
-func (s *Spec) HeartbeatsApart() bool {
+func (s *Spec) HeartbeatsApart() bool { return s.kafkaOptions().Has("heartbeat-topic") }
+
+// kafkaOptions returns the options in the URI of a Kafka sink, and nil for other sinks.
+func (s *Spec) kafkaOptions() url.Values {
+	if !strings.HasPrefix(s.SinkURI, "kafka://") {
+		return nil
+	}
 	_, options, _ := strings.Cut(s.SinkURI, "?")
 	query, _ := url.ParseQuery(options) // the sink refuses a broken one
-	return strings.HasPrefix(s.SinkURI, "kafka://") && query.Has("heartbeat-topic")
+	return query
 }
 
 // runByNodesWith begins the Runner of a definition with options that earlier releases don't know.
@@ -74,6 +80,7 @@ func (s *Spec) FittingRunner() string {
 	}{
 		{"large", s.Large != ""}, {"masks", len(s.Masks) > 0}, {"old-value", s.OldValue}, {"partitioner", s.Partitioner != ""},
 		{"all-databases", s.AllDatabases}, {"parent", s.Parent != ""},
+		{"oauth", strings.EqualFold(s.kafkaOptions().Get("sasl"), "oauthbearer")},
 		{"plain-keys", s.PlainKeys}, {"tables", s.ByTable()}, {"heartbeats", s.HeartbeatsApart()},
 		{"state-lines", s.Records == States && !s.Keyed()}, {"takeover", s.Takeover != nil}, {"on-gap", s.OnGap == GapFail},
 		{"layout", s.OnGrowth == KeepPartitions || len(s.Layout) > 0},

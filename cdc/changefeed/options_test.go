@@ -70,6 +70,7 @@ func TestFittingRunner(t *testing.T) {
 		{changefeed.Spec{SinkURI: "kafka://a:1/t", Records: changefeed.States}, changefeed.RunByStateNodes, changefeed.Changes},
 		{changefeed.Spec{SinkURI: "kafka://a:1/t", Large: changefeed.Fail}, "nodes:large", changefeed.Changes},
 		{changefeed.Spec{SinkURI: "kafka://a:1/{table}", Partitioner: changefeed.Murmur2, Masks: make([]changefeed.Mask, 1)}, "nodes:masks+partitioner+tables", changefeed.States},
+		{changefeed.Spec{SinkURI: "kafka://a:1/t?sasl=OAuthBearer&token-file=/t"}, "nodes:oauth", changefeed.Changes},
 		{changefeed.Spec{SinkURI: "redis://a/s", Format: changefeed.Debezium}, changefeed.RunByNodes, changefeed.Changes},
 		{changefeed.Spec{SinkURI: "redis://a/s", Records: changefeed.States, OldValue: true}, "nodes:old-value+state-lines", changefeed.States},
 		{changefeed.Spec{SinkURI: "zankv://a:1", Runner: changefeed.RunBySyncer}, changefeed.RunBySyncer, changefeed.Changes},
