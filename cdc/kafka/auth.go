@@ -19,9 +19,10 @@ const (
 	saslPlain    = "plain"
 	saslScram256 = "scram-sha-256"
 	saslScram512 = "scram-sha-512"
+	saslOAuth    = "oauthbearer"
 )
 
-var mechanisms = []string{saslPlain, saslScram256, saslScram512}
+var mechanisms = []string{saslPlain, saslScram256, saslScram512, saslOAuth}
 
 // maxSecretFile bounds the size of a password file.
 const maxSecretFile = 64 << 10

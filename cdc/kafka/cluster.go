@@ -48,7 +48,11 @@ func newCluster(c *Config) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	cl := &cluster{dialer: &dialer{network: firstNetwork(), tls: t, sasl: c.SASL}, bootstrap: c.Brokers}
+	who, err := newLogin(c)
+	if err != nil {
+		return nil, err
+	}
+	cl := &cluster{dialer: &dialer{network: firstNetwork(), tls: t, sasl: who}, bootstrap: c.Brokers}
 	cl.mu.idle, cl.mu.slots = map[string][]*conn{}, map[string]chan struct{}{}
 	return cl, nil
 }
@@ -94,7 +98,11 @@ func (cl *cluster) slots(addr string) chan struct{} {
 // connection. The request is then repeated once on a new one, which is allowed for every request
 // that we make.
 func (cl *cluster) run(ctx context.Context, addr string, do func(*conn) error) error {
-	if c := cl.pooled(addr); c != nil {
+	c := cl.pooled(addr)
+	for ; c != nil && !c.reusable(); c = cl.pooled(addr) {
+		c.Close()
+	}
+	if c != nil {
 		err := do(c)
 		if !wasClosed(err) || ctx.Err() != nil {
 			return cl.done(c, err)

@@ -38,7 +38,7 @@ var errNotKafka = errors.New("the answer isn't Kafka's protocol: is that a broke
 type dialer struct {
 	network func(ctx context.Context, network, addr string) (net.Conn, error)
 	tls     *tls.Config // nil: no encryption
-	sasl    SASL
+	sasl    login
 }
 
 // conn is a connection to a broker, for one request at a time. It is for one goroutine.
@@ -49,12 +49,22 @@ type conn struct {
 	versions    map[protocol.ApiKey]versionRange
 	correlation int32
 	idle        time.Time // since when it has been in the pool
+	// retire is shortly before the login expires; zero if it doesn't. The broker closes a connection
+	// at the first request after the expiry.
+	retire time.Time
 }
+
+// reusable reports whether a pooled connection can take another request.
+func (c *conn) reusable() bool { return c.retire.IsZero() || time.Now().Before(c.retire) }
 
 type versionRange struct{ min, max int16 }
 
 // dial connects, negotiates versions and authenticates.
 func (d *dialer) dial(ctx context.Context, addr string) (*conn, error) {
+	credentials, err := d.sasl.credentials(ctx) // a token endpoint has its own timeout
+	if err != nil {
+		return nil, &authError{err}
+	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	nc, err := d.network(ctx, "tcp", addr)
@@ -70,15 +80,18 @@ func (d *dialer) dial(ctx context.Context, addr string) (*conn, error) {
 		nc = tls.Client(nc, c)
 	}
 	c := &conn{Conn: nc, in: bufio.NewReader(nc), addr: addr}
-	if err := c.introduce(ctx, d.sasl); err != nil {
+	if err = c.introduce(ctx); err == nil {
+		err = d.sasl.authenticate(ctx, c, credentials)
+	}
+	if err != nil {
 		nc.Close()
 		return nil, fmt.Errorf("broker %s: %w", addr, err)
 	}
 	return c, nil
 }
 
-// introduce does everything that precedes the first request.
-func (c *conn) introduce(ctx context.Context, who SASL) error {
+// introduce does everything that precedes the login.
+func (c *conn) introduce(ctx context.Context) error {
 	if t, ok := c.Conn.(*tls.Conn); ok {
 		if err := t.HandshakeContext(ctx); err != nil {
 			return &authError{fmt.Errorf("TLS: %w", err)}
@@ -96,7 +109,7 @@ func (c *conn) introduce(ctx context.Context, who SASL) error {
 	for _, k := range r.ApiKeys {
 		c.versions[protocol.ApiKey(k.ApiKey)] = versionRange{k.MinVersion, k.MaxVersion}
 	}
-	return c.authenticate(ctx, who)
+	return nil
 }
 
 // version returns the highest version of a request that both sides support, at most most.

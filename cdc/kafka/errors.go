@@ -31,7 +31,8 @@ const (
 	actionDown    = "Check that the brokers run and that this node reaches the addresses that they advertise (advertised.listeners)."
 	actionSlow    = "Check the brokers' load, disks and request queues, and whether they were stopped."
 	actionStorage = "Free or repair the brokers' disks, and bring replicas back until min.insync.replicas are in sync."
-	actionAuth    = "Check user, password and mechanism in the sink's URI, the certificates, and the brokers' ACLs: Describe, DescribeConfigs, Write, " +
+	actionAuth    = "Check the mechanism and the user, password or token that the sink's URI names, " +
+		"the certificates, and the brokers' ACLs: Describe, DescribeConfigs, Write, " +
 		"Read and (if the topic is to be created) Create for the topic; Write and Describe for transactional ids that begin with zankv/."
 	actionTopic  = "Check the topic (kafka-topics --describe). Recreate it, or name another one in the sink's URI."
 	actionFenced = "Nothing, if the changefeed was taken over by another node. Otherwise check that no other " +
@@ -99,10 +100,13 @@ var verdicts = map[kafkago.Error]verdict{
 func judge(err error) verdict {
 	var refused kafkago.Error
 	var auth *authError
+	var noToken *tokenError
 	var already *changefeed.Error
 	switch {
 	case errors.As(err, &already):
 		return verdict{already.Code, false, already.Final, already.Action}
+	case errors.As(err, &noToken):
+		return verdict{changefeed.CodeBrokerAuth, noToken.temporary, false, actionToken}
 	case errors.As(err, &auth):
 		return verdict{changefeed.CodeBrokerAuth, false, false, actionAuth}
 	case errors.As(err, &refused):

@@ -53,7 +53,7 @@ func NewRawClient(uri string) (*RawClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := c.SASL.mechanism(); err != nil {
+	if err := cl.dialer.sasl.checkSecret(); err != nil {
 		return nil, err
 	}
 	cl.atOnce = rawRequests
@@ -76,9 +76,11 @@ func parseRawURI(uri string) (*Config, error) {
 			return nil, fmt.Errorf("kafka: option %s is only for changefeeds: leave it out", name)
 		}
 	}
-	if u.Options.Has("password") {
-		return nil, errors.New("kafka: option password: everybody who lists processes would see it: " +
-			"use password-file=FILE or password-env=NAME")
+	for _, name := range secretOptions {
+		if u.Options.Has(name) {
+			return nil, fmt.Errorf("kafka: option %s: everybody who lists processes would see it: "+
+				"use %[1]s-file=FILE or %[1]s-env=NAME", name)
+		}
 	}
 	c, err := ParseURI(uri)
 	if err == nil && hasCompact(c.TopicConfig[configCleanup]) {

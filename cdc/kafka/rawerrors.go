@@ -84,6 +84,7 @@ func (c *RawClient) explain(err error, format string, args ...any) error {
 // remedy returns what to do about a request's error, and the error's kind.
 func (c *RawClient) remedy(err error) (remedy string, kind error) {
 	var auth *authError
+	var noToken *tokenError
 	var untrusted *tls.CertificateVerificationError
 	var refused kafkago.Error
 	errors.As(err, &refused)
@@ -103,17 +104,22 @@ func (c *RawClient) remedy(err error) (remedy string, kind error) {
 		return "create the topic manually as the brokers require, or name another one", ErrRefused
 	case refused == kafkago.InvalidTimestamp:
 		return "correct this machine's clock, or set the topic's message.timestamp.type=LogAppendTime", ErrRefused
+	case errors.As(err, &noToken):
+		if !noToken.temporary && !c.reached.Load() {
+			kind = ErrRefused
+		}
+		return "check the token endpoint, and login-url, login-ca and the client's credentials in the URI", kind
 	case errors.As(err, &untrusted):
 		return "name the brokers' certificate authority with ca=FILE, and check server-name", ErrRefused
 	case errors.As(err, &auth) && refused != 0:
-		return "check sasl, user and the password against the settings of the brokers' listener", ErrRefused
+		return "check sasl, user and the password or token against the settings of the brokers' listener", ErrRefused
 	case errors.Is(err, errNotKafka):
 		return "correct the address or the option tls in the URI", ErrRefused
 	case auth != nil && !answerOverdue(err) || !c.reached.Load() && (wasClosed(err) || tlsAlert(err)):
 		if !c.reached.Load() {
 			kind = ErrRefused
 		}
-		return "check that tls, cert, key, sasl and the password fit the brokers' listener", kind
+		return "check that tls, cert, key, sasl and the password or token fit the brokers' listener", kind
 	case errors.Is(err, errCorrupt):
 		return "compare the topic's replicas, and delete the topic if none is intact", ErrRefused
 	}

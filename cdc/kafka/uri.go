@@ -28,6 +28,7 @@ type Config struct {
 	Compression Compression
 	TLS         TLS
 	SASL        SASL
+	oauth       *oauthConfig // nil without sasl=oauthbearer
 
 	// Create says whether a missing topic is created. It then gets Replication replicas (0: the
 	// broker's default) and the settings in TopicConfig.
@@ -78,12 +79,17 @@ func ParseURI(uri string) (*Config, error) {
 	return c, c.consistent()
 }
 
+// secretOptions exist only as NAME-file and NAME-env.
+var secretOptions = []string{"password", "token", "client-secret"}
+
 // take reads the options.
 func (c *Config) take(o *sinkuri.Options) (err error) {
 	o.Strict = true
-	if o.Has("password") {
-		o.Fail("option password: a password in the URI would be kept in etcd and seen by everybody who lists changefeeds: " +
-			"put it into a file on each node and say password-file=FILE, or password-env=NAME")
+	for _, name := range secretOptions {
+		if o.Has(name) {
+			o.Fail("option %s: a %[1]s in the URI would be kept in etcd and seen by everybody who lists "+
+				"changefeeds: put it into a file on each node and say %[1]s-file=FILE, or %[1]s-env=NAME", name)
+		}
 	}
 	if name := o.Text("compression"); o.Has("compression") {
 		if c.Compression, err = parseCompression(name); err != nil {
@@ -92,6 +98,7 @@ func (c *Config) take(o *sinkuri.Options) (err error) {
 	}
 	c.TLS = TLS(o.TLS(o.Bool("tls")))
 	c.SASL = SASL{strings.ToLower(o.Text("sasl")), o.Text("user"), o.Text("password-file"), o.Text("password-env")}
+	c.oauth = takeOAuth(o, c.SASL.Mechanism)
 	c.Create = o.OneOf("create", "true", "false") == "true"
 	c.Replication = int(o.Int("replication", 0, 1, maxReplication))
 	if on := o.Bool("tombstones"); o.Has("tombstones") {
@@ -113,12 +120,13 @@ func (c *Config) take(o *sinkuri.Options) (err error) {
 // consistent returns an error if options contradict each other.
 func (c *Config) consistent() error {
 	s := c.SASL
+	needsPassword := s.Mechanism != "" && s.Mechanism != saslOAuth
 	switch {
 	case c.HeartbeatTopic == c.Template:
 		return fmt.Errorf("kafka: heartbeat-topic=%s: want another topic than that of the records", c.HeartbeatTopic)
-	case s.Mechanism == "" && s.User+s.PasswordFile+s.PasswordEnv != "":
-		return fmt.Errorf("kafka: user and password-… need sasl=%s", strings.Join(mechanisms, " or sasl="))
-	case s.Mechanism == "":
+	case !needsPassword && s.User+s.PasswordFile+s.PasswordEnv != "":
+		return fmt.Errorf("kafka: user and password-… need sasl=%s, %s or %s", saslPlain, saslScram256, saslScram512)
+	case !needsPassword:
 		return nil
 	case !slices.Contains(mechanisms, s.Mechanism):
 		return fmt.Errorf("kafka: sasl=%s: want one of %s", s.Mechanism, strings.Join(mechanisms, ", "))

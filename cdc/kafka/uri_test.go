@@ -45,8 +45,8 @@ func TestParseURIRefuses(t *testing.T) {
 		"kafka://a:9092,":                "host:port",
 		"kafka://a:0":                    "port",
 		"kafka://a:x":                    "port",
-		"kafka://u:secret@a:9092":        "password",
-		"kafka://a:9092?password=secret": "password-file",
+		"kafka://u:sesame@a:9092":        "password",
+		"kafka://a:9092?password=sesame": "password-file",
 		"kafka://a:9092/x#y":             "fragment",
 		"kafka://a:9092/x/y":             "topic",
 		"kafka://a:9092/..":              "topic",
@@ -74,7 +74,7 @@ func TestParseURIRefuses(t *testing.T) {
 		_, err := ParseURI(uri)
 		if err == nil || !strings.Contains(err.Error(), word) {
 			t.Errorf("%s: error %v, want one about %q", uri, err, word)
-		} else if strings.Contains(err.Error(), "secret") {
+		} else if strings.Contains(err.Error(), "sesame") {
 			t.Errorf("%s: the error shows the password: %v", uri, err)
 		}
 	}
