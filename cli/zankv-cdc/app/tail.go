@@ -46,9 +46,10 @@ Examples:
         2026-11-21T11:00:00Z | zankv-cdc verify -
    Ten events from a time on, as readable text:
       zankv-cdc tail --nodes 10.0.0.1:12382 --from 2026-11-21T10:00:00Z --count 10 --format text
-   The keys that are deleted from the table users from now on:
-      zankv-cdc tail --nodes 10.0.0.1:12382 --partition all --from latest --follow --table users --op del,expire \
-        --no-digests | jq -r .key
+   The changes that can remove keys of the table users. FLUSHDB and DELPREFIX may write a range,
+   and a collection that loses its last element is gone without a del:
+      zankv-cdc tail --nodes 10.0.0.1:12382 --partition all --from latest --follow --table users --no-digests \
+        --op del,expire,range,hdel,srem,zrem,lpop,rpop,lrem
 
 Exit codes:
    0  done
