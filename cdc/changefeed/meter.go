@@ -14,6 +14,8 @@ type Meter struct {
 	// WaitSink is the time spent waiting for the sink with the next batch ready. Throttled is the
 	// delay of answers that the sink reported.
 	WaitSource, Encoding, WaitQuota, WaitSink, Throttled atomic.Int64
+	// throttledUntil is the end of the last delay in Throttled, since 1970.
+	throttledUntil atomic.Int64
 	// SinkCalls and SinkNanos are the number of writes to the sink and their total duration.
 	// If writes overlap, each counts from the answer to the one before.
 	SinkCalls, SinkNanos atomic.Int64

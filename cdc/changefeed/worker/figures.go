@@ -26,7 +26,8 @@ type window struct {
 func (w *window) add(now time.Time, m *changefeed.Meter, source time.Duration) {
 	w.samples[w.n%len(w.samples)] = sample{
 		at: now, events: m.Events.Load(), bytes: m.Bytes.Load(), retries: m.Retries.Load(),
-		waits: [5]int64{m.WaitSource.Load() + int64(source), m.Encoding.Load(), m.WaitQuota.Load(), m.WaitSink.Load(), m.Throttled.Load()},
+		waits: [5]int64{m.WaitSource.Load() + int64(source), m.Encoding.Load(), m.WaitQuota.Load(), m.WaitSink.Load(),
+			m.ThrottledBefore(now)},
 		calls: m.SinkCalls.Load(), nanos: m.SinkNanos.Load(),
 		source: m.SourceNanos.Load(), target: m.TargetNanos.Load(),
 	}
