@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/changefeed"
 )
 
@@ -14,6 +15,8 @@ const (
 	recovered = 0.8
 	// idleShare is the share of the time below which a cluster isn't a link's bottleneck.
 	idleShare = 0.5
+	// longWriteTime is the duration from which writes are the cause of a lag.
+	longWriteTime = 900 * time.Millisecond
 )
 
 // slipping tells whether a link falls behind for good. One that catches up after an outage doesn't.
@@ -56,6 +59,66 @@ func fallsBehind(s *Signs) *changefeed.Trouble {
 // log to its end and waits for the feed, although the sink is the slower side.
 func waitsInWriter(f *changefeed.Figures) bool {
 	return f.Buffered > 0 && uint64(f.Buffered) >= f.LagBytes/4
+}
+
+// stall measures for how long a writer has held changes without finishing a write.
+type stall struct {
+	since time.Time // zero while it holds nothing
+	calls int64     // the number of finished writes then
+}
+
+func (s *stall) observe(now time.Time, m *changefeed.Meter) time.Duration {
+	if m.Buffered.Load() == 0 {
+		*s = stall{}
+		return 0
+	}
+	if calls := m.SinkCalls.Load(); s.since.IsZero() || calls != s.calls {
+		*s = stall{now, calls}
+	}
+	return now.Sub(s.since)
+}
+
+// outage remembers the sink's last error for a while, because the lag outlasts it.
+type outage struct {
+	err  *changefeed.Error
+	seen time.Time
+}
+
+// observe takes the error after which the sink repeats a request, or nil. It returns the last recent one.
+func (o *outage) observe(now time.Time, trying *changefeed.Error) *changefeed.Error {
+	if trying != nil || now.Sub(o.seen) > warnAfter {
+		*o = outage{trying, now}
+	}
+	return o.err
+}
+
+func afterOutage(s *Signs) *changefeed.Trouble {
+	t := troubleOf(s.Changefeed, s.Outage)
+	t.Reason, t.Action = "it is catching up after an error: "+t.Reason, "nothing, unless the error returns"
+	return t
+}
+
+// writesTakeLong reports whether the duration of writes explains a lag. The worker then waits for the feed only
+// because the writer's memory isn't full yet.
+func writesTakeLong(s *Signs) bool {
+	return (max(s.Stalled, s.SinkCall) - longWriteTime).Seconds() >= s.Linger
+}
+
+// longWrite names the cause of writes that take long. A dead machine doesn't refuse requests, and a leader waits
+// for a dead replica, so neither causes an error at first.
+func longWrite(s *Signs) *changefeed.Trouble {
+	if atBandwidth(s) {
+		t := quota(s)
+		t.Reason = fmt.Sprintf("the definition's limit of %s a second delays its writes", bytesize.Text(s.Bandwidth))
+		return t
+	}
+	t := slowSink(s)
+	t.Reason = fmt.Sprintf("a write to the sink takes %s", s.SinkCall.Round(time.Millisecond))
+	if s.Stalled > s.SinkCall {
+		t.Reason = fmt.Sprintf("the sink has acknowledged nothing for %s", s.Stalled.Round(time.Second))
+		t.Action = "check that the sink and all its replicas are up and can be reached, and their load and disks"
+	}
+	return t
 }
 
 // heldUpBySink names the bottleneck between the writer and the sink.

@@ -20,6 +20,8 @@ type Signs struct {
 	// it has done so; nil if it doesn't.
 	Trying    *changefeed.Error
 	TryingFor time.Duration
+	// Outage is the last value of Trying in the time that the shares in Figures cover, or nil.
+	Outage *changefeed.Error
 	// Linger is how many seconds the sink lets changes gather before it writes them.
 	Linger float64
 	// Held is the number of bytes that the log holds for the changefeed; 0 if unknown.
@@ -45,6 +47,8 @@ type Signs struct {
 	// SinkCall is the average duration of a write. Retried is the number of recent retries.
 	SinkCall time.Duration
 	Retried  uint64
+	// Stalled is for how long the writer has held changes without finishing a write.
+	Stalled time.Duration
 	// LagGrowth is the growth of the lag in bytes a second.
 	LagGrowth float64
 	// Link says that the changefeed replicates between clusters.
@@ -208,8 +212,12 @@ func slow(s *Signs) *changefeed.Trouble {
 			Reason: fmt.Sprintf("the broker throttles it, %s of the time", percent(f.Throttled)),
 			Action: "raise the broker's quota of this client (producer_byte_rate, request_percentage)",
 		}
+	case s.Outage != nil && share == f.WaitSource:
+		return afterOutage(s)
 	case s.Link && share == f.WaitSource && waitsInWriter(f):
 		return heldUpBySink(s)
+	case s.TargetBusy == 0 && share == f.WaitSource && writesTakeLong(s):
+		return longWrite(s)
 	case share < largeShare:
 		return nil
 	case share == f.WaitQuota:
@@ -234,9 +242,14 @@ func slow(s *Signs) *changefeed.Trouble {
 	}
 }
 
+// atBandwidth reports whether the throughput is near the definition's limit.
+func atBandwidth(s *Signs) bool {
+	return s.Bandwidth > 0 && s.Figures.BytesPerSecond >= 0.7*float64(s.Bandwidth)
+}
+
 func quota(s *Signs) *changefeed.Trouble {
 	t := &changefeed.Trouble{Stage: changefeed.StageQuota}
-	if s.Bandwidth > 0 && s.Figures.BytesPerSecond >= 0.7*float64(s.Bandwidth) {
+	if atBandwidth(s) {
 		t.Code = changefeed.CodeBandwidth
 		t.Reason = fmt.Sprintf("the definition's limit of %s a second holds it back, %s of the time", bytesize.Text(s.Bandwidth), percent(s.Figures.WaitQuota))
 		t.Action = fmt.Sprintf("raise it: zankv-cdc changefeed update %s --bandwidth …", s.Changefeed)

@@ -16,6 +16,8 @@ type keeper struct {
 	trying   time.Time // since when the sink has repeated a request; zero if it doesn't
 	trend    trend
 	slipping slipping
+	stall    stall
+	outage   outage
 	headAt   time.Time // time of the head that trend used last
 	saved    changefeed.Progress
 	savedAt  time.Time
@@ -60,6 +62,8 @@ func (w *worker) saveDue(p *changefeed.Progress, now time.Time) bool {
 		return true
 	case p.State == changefeed.Warning && (p.Trouble.Code != k.saved.Trouble.Code || p.Trouble.Code == changefeed.CodeRegistry):
 		return true
+	case k.saved.Trouble != nil && (p.Trouble == nil || p.Trouble.Code != k.saved.Trouble.Code):
+		return since >= w.o.SaveEvery // people read a diagnosis that no longer holds
 	case p.Chain != k.saved.Chain, p.Figures.LagEntries > 0 && p.Figures.LagSeconds > 0, misleads(&k.saved, p):
 		return since >= w.o.SaveEvery && k.paidFor.Sub(now) <= (savesInARow-1)*w.o.SavesEvery
 	}
@@ -93,10 +97,8 @@ func (w *worker) save(ctx context.Context, p *changefeed.Progress) error {
 	case err == nil:
 		k, now := &w.keeper, time.Now()
 		k.saved, k.savedAt = *p, now
-		if k.paidFor.Before(now) {
-			k.paidFor = now
-		}
-		k.paidFor = k.paidFor.Add(w.o.SavesEvery)
+		owed := min(max(k.paidFor.Sub(now), 0), (savesInARow-1)*w.o.SavesEvery)
+		k.paidFor = now.Add(owed + w.o.SavesEvery)
 	case errors.Is(err, changefeed.ErrFenced), errors.Is(err, changefeed.ErrNotFound):
 		w.stopWriting(errLost)
 	default:
@@ -243,6 +245,7 @@ func (w *worker) measure(now time.Time, l *lag, head *changefeed.Head, headAt ti
 	}
 	k.window.add(now, &w.meter, waited)
 	s.SinkCall, s.Retried = k.window.rates(f)
+	s.Stalled, s.Outage = k.stall.observe(now, &w.meter), k.outage.observe(now, s.Trying)
 	f.HeadroomBytes = -1
 	if !headAt.IsZero() {
 		f.OldestRetained, f.HeadroomBytes = head.Oldest.String(), headroom(head, w.spec.Consumer())

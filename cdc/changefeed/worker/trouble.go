@@ -64,7 +64,8 @@ var actions = map[changefeed.Code]string{
 var inboundActions = map[changefeed.Code]string{
 	changefeed.CodeLogCompacted: "nothing now, a full sync follows if the producer runs; let the log's topic keep more " +
 		"(retention.ms, retention.bytes)",
-	changefeed.CodeSourceSlow: "check the brokers, and the network between them and this process",
+	changefeed.CodeSourceSlow: "check the brokers, their quota (consumer_byte_rate), " +
+		"and the network between them and this process",
 }
 
 // troubleOf converts an error for people.
