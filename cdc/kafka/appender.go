@@ -124,7 +124,7 @@ func (s *stream) write(ctx context.Context, batches [][]message.Message) error {
 	if err != nil {
 		return s.refused(ctx, err, r.failedSize())
 	}
-	s.depth.succeeded(began)
+	s.depth.succeeded(began, s.holdUntil)
 	for i, messages := range batches {
 		s.producer.sequence = s.producer.after(len(messages))
 		if err := s.advance(offsets[i], len(messages)); err != nil {
@@ -205,7 +205,7 @@ func room(buf []byte, size int) []byte {
 // send completes a round, and repeats its batches until the broker has them. It returns the offset of each one's
 // first record. If the broker already has a batch, it only says so.
 func (s *stream) send(ctx context.Context, r *round) (offsets [roundBatches]int64, err error) {
-	r.topic, r.partition = s.topic, s.partition
+	r.topic, r.partition, r.meter = s.topic, s.partition, s.meter
 	r.answered = func(i int, answer produced) error {
 		s.throttled(answer.throttled)
 		if offsets[i] = answer.offset; answer.code == int16(kafkago.DuplicateSequenceNumber) {
@@ -253,7 +253,6 @@ func (s *stream) throttled(d time.Duration) {
 	if d <= 0 {
 		return
 	}
-	s.meter.Throttled.Add(int64(d))
 	s.holdUntil = time.Now().Add(d)
 }
 

@@ -117,6 +117,9 @@ func (cl *cluster) run(ctx context.Context, addr string, do func(*conn) error) e
 	err = do(c)
 	if wasClosed(err) && cl.dialer.sasl.Mechanism == "" {
 		err = fmt.Errorf("%w (%w)", errLogin, err)
+	} else if wasClosed(err) && cl.dialer.sasl.oauth != nil && c.retire.IsZero() {
+		// A broker may accept an expired token, for a session of no length.
+		err = fmt.Errorf("%w (%w)", errExpired, err)
 	}
 	return cl.done(c, err)
 }

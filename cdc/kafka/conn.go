@@ -52,10 +52,14 @@ type conn struct {
 	// retire is shortly before the login expires; zero if it doesn't. The broker closes a connection
 	// at the first request after the expiry.
 	retire time.Time
+	// mutedUntil is the time until which the broker reads no request, because of a quota.
+	mutedUntil time.Time
 }
 
 // reusable reports whether a pooled connection can take another request.
-func (c *conn) reusable() bool { return c.retire.IsZero() || time.Now().Before(c.retire) }
+func (c *conn) reusable() bool {
+	return (c.retire.IsZero() || time.Now().Before(c.retire)) && time.Until(c.mutedUntil) <= briefThrottle
+}
 
 type versionRange struct{ min, max int16 }
 

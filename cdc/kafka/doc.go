@@ -79,7 +79,7 @@
 // clusters. It shares the URI, the connections and the record batches with the above, but it has no
 // keys, headers or fencing. Its polls run in goroutines, which Close waits for.
 //
-// Concurrency: otherwise only an Append of spread records starts goroutines, and it waits for them.
+// Concurrency: otherwise only an Append starts goroutines, and it waits for them.
 // A call waits at most until its context ends, and none of its requests is under way after it
 // returned. Sink and Topic may be used from any goroutine, a stream and a Reader from one at a time.
 //

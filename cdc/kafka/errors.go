@@ -15,6 +15,7 @@ import (
 var (
 	errNoLeader    = errors.New("it has no leader now")
 	errLogin       = errors.New("it closes the connection at the first request: does it want a login (sasl=…)?")
+	errExpired     = errors.New("it closes the connection right after the login: has the token expired?")
 	errNoPartition = errors.New("the topic has no such partition")
 )
 
@@ -114,7 +115,7 @@ func judge(err error) verdict {
 			return v
 		}
 		return verdict{changefeed.CodeInternal, false, false, actionBug}
-	case errors.Is(err, errLogin): // or the broker was shutting down
+	case errors.Is(err, errLogin), errors.Is(err, errExpired): // or the broker was shutting down
 		return verdict{changefeed.CodeBrokerAuth, true, false, actionAuth}
 	case errors.Is(err, errNotKafka):
 		return verdict{changefeed.CodeSinkConfig, false, false, actionConfig}

@@ -109,6 +109,8 @@ func (c *RawClient) remedy(err error) (remedy string, kind error) {
 			kind = ErrRefused
 		}
 		return "check the token endpoint, and login-url, login-ca and the client's credentials in the URI", kind
+	case errors.Is(err, errExpired):
+		return "renew the token, and check the clocks", nil
 	case errors.As(err, &untrusted):
 		return "name the brokers' certificate authority with ca=FILE, and check server-name", ErrRefused
 	case errors.As(err, &auth) && refused != 0:
@@ -126,6 +128,8 @@ func (c *RawClient) remedy(err error) (remedy string, kind error) {
 	switch judge(err).code {
 	case changefeed.CodeBrokerSlow:
 		return "check the brokers' load and disks, and the network", nil
+	case changefeed.CodeBrokerThrottled:
+		return "raise the brokers' quota for client id " + clientID, nil
 	case changefeed.CodeBrokerStorage:
 		return "free the brokers' disks, and bring replicas back until min.insync.replicas are in sync", nil
 	case changefeed.CodeFenced, changefeed.CodeInternal:

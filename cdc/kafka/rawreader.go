@@ -144,7 +144,7 @@ func (r *RawReader) open(b batchInfo) error {
 func (r *RawReader) fetch(ctx context.Context, timeout <-chan time.Time) (bool, error) {
 	t := r.topic
 	if r.pending == nil {
-		err := t.onLeader(ctx, r.next.partition, func(_ context.Context, leader string) error {
+		err := t.onLeader(ctx, r.next.partition, nil, func(_ context.Context, leader string) error {
 			r.pending = t.client.poller.add(leader, r.next, r.end)
 			return nil
 		})
@@ -162,7 +162,7 @@ func (r *RawReader) fetch(ctx context.Context, timeout <-chan time.Time) (bool, 
 		return false, ctx.Err()
 	}
 	// Without a failure, this only looks at the topic's id. After one it fetches with retries.
-	err := t.onLeader(ctx, r.next.partition, func(ctx context.Context, leader string) error {
+	err := t.onLeader(ctx, r.next.partition, nil, func(ctx context.Context, leader string) error {
 		if got.err == nil {
 			return nil
 		}

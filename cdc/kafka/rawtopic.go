@@ -54,7 +54,7 @@ func (t *RawTopic) MaxBytes() int { return int(t.limit.Load()) - batchHeader - v
 // Range returns the offsets that a partition has.
 func (t *RawTopic) Range(ctx context.Context, partition uint32) (r Range, err error) {
 	cl := t.client.cluster
-	err = t.onLeader(ctx, partition, func(ctx context.Context, leader string) (err error) {
+	err = t.onLeader(ctx, partition, nil, func(ctx context.Context, leader string) (err error) {
 		if r.First, err = cl.offsetAt(ctx, leader, t.name, partition, kafkago.FirstOffset); err == nil {
 			r.End, err = cl.offsetAt(ctx, leader, t.name, partition, kafkago.LastOffset)
 		}
@@ -125,7 +125,8 @@ func (t *RawTopic) current(ctx context.Context) (*view, error) {
 
 // onLeader repeats a request to a partition's leader. It looks at the topic's id after the answer,
 // so that a success isn't another topic's, and after a failure, which a new topic would explain.
-func (t *RawTopic) onLeader(ctx context.Context, partition uint32,
+// onRetry, which may be nil, gets each error that a retry can help with.
+func (t *RawTopic) onLeader(ctx context.Context, partition uint32, onRetry func(error),
 	do func(ctx context.Context, leader string) error) error {
 	if partition >= t.partitions {
 		return unusable(ErrRefused, fmt.Sprintf("topic %s has no partition %d", t.name, partition),
@@ -146,6 +147,9 @@ func (t *RawTopic) onLeader(ctx context.Context, partition uint32,
 					return e
 				}
 			}
+		}
+		if err != nil && onRetry != nil && judge(err).retry {
+			onRetry(err)
 		}
 		since = time.Now()
 		return err

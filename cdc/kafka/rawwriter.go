@@ -23,6 +23,7 @@ type RawWriter struct {
 	holdUntil time.Time // the broker wants no request before this time
 	depth     depth
 	failed    error
+	meter     *changefeed.Meter
 }
 
 // Writer returns a writer for a partition. It fences nobody: the record batches of several writers
@@ -32,7 +33,16 @@ func (t *RawTopic) Writer(ctx context.Context, partition uint32) (*RawWriter, er
 	if err != nil {
 		return nil, err
 	}
-	return &RawWriter{topic: t, partition: partition, producer: p}, nil
+	return &RawWriter{topic: t, partition: partition, producer: p, meter: new(changefeed.Meter)}, nil
+}
+
+// ReportTo makes the writer record in m the delays by quotas, and the requests that it repeats.
+func (w *RawWriter) ReportTo(m *changefeed.Meter) { w.meter = m }
+
+// retrying records why a request is repeated.
+func (w *RawWriter) retrying(err error) {
+	w.meter.Retries.Add(1)
+	w.meter.Trying.Store(problem(err, "partition %d of topic %s: a request failed", w.partition, w.topic.name))
 }
 
 // newProducer asks for a producer id.
@@ -121,14 +131,14 @@ func (w *RawWriter) write(ctx context.Context, batches []rawBatch) error {
 	}
 	began := time.Now()
 	r := round{
-		topic: t.name, partition: w.partition, batches: len(batches),
+		topic: t.name, partition: w.partition, batches: len(batches), meter: w.meter,
 		write: func(i int, send func([]byte) error) error { return w.encode(&batches[i], began.UnixMilli(), send) },
 		answered: func(i int, answer produced) error {
 			batches[i].offset, w.holdUntil = answer.offset, time.Now().Add(answer.throttled)
 			return answer.err()
 		},
 	}
-	err := t.onLeader(ctx, w.partition, func(ctx context.Context, leader string) error {
+	err := t.onLeader(ctx, w.partition, w.retrying, func(ctx context.Context, leader string) error {
 		return r.send(ctx, t.client.cluster, leader)
 	})
 	if err != nil {
@@ -143,7 +153,8 @@ func (w *RawWriter) write(ctx context.Context, batches []rawBatch) error {
 		}
 		w.producer.sequence, w.next = b.producer.after(len(b.records)), b.offset+int64(len(b.records))
 	}
-	w.depth.succeeded(began)
+	w.meter.Trying.Store(nil)
+	w.depth.succeeded(began, w.holdUntil)
 	return nil
 }
 

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/segmentio/kafka-go/protocol"
+
+	"github.com/zankv/zankv/cdc/changefeed"
 )
 
 const (
@@ -37,9 +39,10 @@ func (d *depth) batches() int {
 // in a round trip.
 func (d *depth) batchBytes() int { return min(d.batches(), 2) * batchTarget }
 
-// succeeded records a round that has just ended.
-func (d *depth) succeeded(began time.Time) {
-	if d.deepUntil = (time.Time{}); time.Since(began) < quickRound {
+// succeeded records a round that has just ended. The delay until holdUntil, which a quota imposes, counts as
+// part of it.
+func (d *depth) succeeded(began, holdUntil time.Time) {
+	if d.deepUntil = (time.Time{}); max(time.Since(began), holdUntil.Sub(began)) < quickRound {
 		d.deepUntil = time.Now().Add(rememberedFor)
 	}
 }
@@ -49,6 +52,7 @@ type round struct {
 	topic     string
 	partition uint32
 	batches   int
+	meter     *changefeed.Meter // gets the delays by quotas
 	// write encodes batch i and passes it to send. Each time, the batch must get the same sequence numbers.
 	write func(i int, send func(batch []byte) error) error
 	// answered returns nil if the answer says that the broker has batch i.
@@ -77,7 +81,9 @@ func (r *round) sendOn(ctx context.Context, c *conn) (refusal, err error) {
 		return nil, err
 	}
 	defer c.bound(ctx)()
-	for next, unanswered := r.stored, int32(0); ; unanswered-- {
+	answers := c.readAcks(ctx, version, r.meter)
+	defer func() { err = answers.stop(err) }()
+	for next, unanswered := r.stored, 0; ; unanswered-- {
 		for ; refusal == nil && next < r.batches && unanswered < maxUnanswered; next++ {
 			unanswered++
 			err := r.write(next, func(batch []byte) error {
@@ -87,16 +93,17 @@ func (r *round) sendOn(ctx context.Context, c *conn) (refusal, err error) {
 			if err != nil {
 				return nil, c.explain(ctx, err)
 			}
+			answers.requests <- c.correlation
 		}
 		if unanswered == 0 {
 			return refusal, nil
 		}
-		answer, err := c.produced(ctx, c.correlation+1-unanswered, version)
-		if err != nil {
-			return nil, err
+		answer := <-answers.acks
+		if answer.failure != nil {
+			return nil, answer.failure
 		}
 		if refusal == nil {
-			if refusal = r.answered(r.stored, answer); refusal == nil {
+			if refusal = r.answered(r.stored, answer.produced); refusal == nil {
 				r.stored++
 			}
 		}

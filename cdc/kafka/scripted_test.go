@@ -35,6 +35,8 @@ import (
 type script struct {
 	codes    []kafkago.Error
 	throttle time.Duration
+	// mutes makes the broker read nothing from a connection while it throttles it, as Kafka does.
+	mutes bool
 	// raw, if it isn't nil, is the answer to every request.
 	raw []byte
 	// offset, if it isn't 0, is the reported offset of every batch.
@@ -81,6 +83,9 @@ func (sc *script) serve(c net.Conn) {
 		}
 		if err := protocol.WriteResponse(c, version, id, sc.answer(message, request)); err != nil {
 			return
+		}
+		if _, ok := message.(*produce.Request); ok && sc.mutes {
+			time.Sleep(sc.throttle)
 		}
 	}
 }

@@ -76,6 +76,7 @@ func (a *appender) start(ctx context.Context, head header) (err error) {
 	if a.writer, err = a.shelf.Writer(ctx, a.shelf.partition); err != nil {
 		return failure(a.shelf.name, err)
 	}
+	a.writer.ReportTo(a.meter)
 	head.kind, head.writer, head.number = a.shelf.kind, rand.Uint64(), 0
 	a.mu.head, a.share = head, a.budget.Join()
 	a.kick, a.progress, a.failed = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{})
