@@ -30,8 +30,10 @@ type KafkaOptions struct {
 	// has no effect without TLS.
 	ClientCertificates bool
 	// Mechanisms are the SASL mechanisms with which clients can log in: PLAIN, SCRAM-SHA-256,
-	// SCRAM-SHA-512. If there are none, clients need no login.
+	// SCRAM-SHA-512, OAUTHBEARER. If there are none, clients need no login.
 	Mechanisms []string
+	// Issuer signs the tokens that OAUTHBEARER accepts.
+	Issuer *Issuer
 	// Users maps names to passwords. SCRAM users are created when Dir is new, and don't change
 	// after that.
 	Users map[string]string
@@ -89,6 +91,9 @@ func StartKafka(ctx context.Context, o KafkaOptions) (*Kafka, error) {
 	}
 	k.Process = New("kafka", filepath.Join(o.Dir, "kafka.log"), script, append(args,
 		"--port", strconv.Itoa(k.port), "--internal-port", strconv.Itoa(k.internal), "--controller-port", strconv.Itoa(ports[2]))...)
+	if o.Issuer != nil {
+		k.env = append(k.env, "JDK_JAVA_OPTIONS=-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls="+o.Issuer.keysURL())
+	}
 	if o.Disk != nil {
 		k.Wrapper = o.Disk.wrapper()
 	}

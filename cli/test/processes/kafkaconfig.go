@@ -65,6 +65,9 @@ func (o *KafkaOptions) settings() map[string]string {
 	for _, m := range o.Mechanisms {
 		all["listener.name.client."+strings.ToLower(m)+".sasl.jaas.config"] = o.login(m)
 	}
+	if o.Issuer != nil {
+		maps.Copy(all, o.Issuer.kafka())
+	}
 	maps.Copy(all, o.Properties)
 	return all
 }
@@ -74,6 +77,9 @@ func (o *KafkaOptions) settings() map[string]string {
 func (o *KafkaOptions) login(mechanism string) string {
 	if isSCRAM(mechanism) {
 		return "org.apache.kafka.common.security.scram.ScramLoginModule required;"
+	}
+	if mechanism == oauthBearer {
+		return oauthPackage + "OAuthBearerLoginModule required;"
 	}
 	module := "org.apache.kafka.common.security.plain.PlainLoginModule required"
 	for _, name := range slices.Sorted(maps.Keys(o.Users)) {
