@@ -63,7 +63,9 @@ func TestKafkaOAuth(t *testing.T) {
 		must(t, "SET", source.Set(bounded(t), key, "v", 0).Err())
 		testkit.Await(t, "the link", func() error { return target.Get(t.Context(), key).Err() })
 		for id := range logins {
-			processes.Await(t, "topic "+id, func(ctx context.Context) error { return topicHasKey(ctx, uri(id, id), key) })
+			processes.Await(t, "topic "+id, func(ctx context.Context) error {
+				return topicHasKey(ctx, uri(id, id), key)
+			})
 		}
 	}
 	delivered("before")
