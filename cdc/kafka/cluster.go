@@ -52,7 +52,11 @@ func newCluster(c *Config) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	cl := &cluster{dialer: &dialer{network: firstNetwork(), tls: t, sasl: c.SASL}, bootstrap: c.Brokers}
+	who, err := newLogin(c)
+	if err != nil {
+		return nil, err
+	}
+	cl := &cluster{dialer: &dialer{network: firstNetwork(), tls: t, sasl: who}, bootstrap: c.Brokers}
 	cl.mu.idle, cl.mu.slots = map[string][]*conn{}, map[string]chan struct{}{}
 	return cl, nil
 }
@@ -98,7 +102,11 @@ func (cl *cluster) slots(addr string) chan struct{} {
 // connection. The request is then repeated once on a new one, which is allowed for every request
 // that we make.
 func (cl *cluster) run(ctx context.Context, addr string, do func(*conn) error) error {
-	if c := cl.pooled(addr); c != nil {
+	c := cl.pooled(addr)
+	for ; c != nil && !c.reusable(); c = cl.pooled(addr) {
+		c.Close()
+	}
+	if c != nil {
 		err := do(c)
 		if !wasClosed(err) || ctx.Err() != nil {
 			return cl.done(c, err)
@@ -113,6 +121,9 @@ func (cl *cluster) run(ctx context.Context, addr string, do func(*conn) error) e
 	err = do(c)
 	if wasClosed(err) && cl.dialer.sasl.Mechanism == "" {
 		err = fmt.Errorf("%w (%w)", errLogin, err)
+	} else if wasClosed(err) && cl.dialer.sasl.oauth != nil && c.retire.IsZero() {
+		// A broker may accept an expired token, for a session of no length.
+		err = fmt.Errorf("%w (%w)", errExpired, err)
 	}
 	return cl.done(c, err)
 }
