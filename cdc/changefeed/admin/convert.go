@@ -158,6 +158,7 @@ func positionFromPB(p *adminpb.Position) event.Position {
 func progressToPB(p *changefeed.Progress) *adminpb.Progress {
 	pb := &adminpb.Progress{
 		Position: positionToPB(p.Position), Chain: p.Chain[:], Time: p.Time, Forced: p.Forced,
+		InSnapshot: p.InSnapshot, Store: p.Store, Began: p.Began,
 		State: string(p.State), Generation: p.Generation, Owner: p.Owner, Epoch: p.Epoch, Updated: p.Updated, Figures: figuresToPB(&p.Figures),
 		History: uint64(p.History), Revision: p.Revision, MaskMatches: p.MaskMatches, Uncompacted: p.Uncompacted,
 	}
@@ -174,6 +175,7 @@ func progressToPB(p *changefeed.Progress) *adminpb.Progress {
 func progressFromPB(pb *adminpb.Progress) (changefeed.Progress, error) {
 	p := changefeed.Progress{
 		Position: positionFromPB(pb.Position), Time: pb.Time, Forced: pb.Forced,
+		InSnapshot: pb.InSnapshot, Store: pb.Store, Began: pb.Began,
 		State: changefeed.State(pb.State), Generation: pb.Generation, Owner: pb.Owner, Epoch: pb.Epoch, Updated: pb.Updated,
 		Figures: figuresFromPB(pb.GetFigures()), History: event.History(pb.History), Revision: pb.Revision,
 		MaskMatches: pb.MaskMatches, Uncompacted: pb.Uncompacted,

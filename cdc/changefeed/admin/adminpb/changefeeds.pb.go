@@ -787,6 +787,9 @@ type Progress struct {
 	Revision      uint64                 `protobuf:"varint,14,opt,name=revision,proto3" json:"revision,omitempty"`
 	Uncompacted   string                 `protobuf:"bytes,15,opt,name=uncompacted,proto3" json:"uncompacted,omitempty"`
 	MaskMatches   []uint64               `protobuf:"varint,16,rep,packed,name=mask_matches,json=maskMatches,proto3" json:"mask_matches,omitempty"`
+	InSnapshot    bool                   `protobuf:"varint,17,opt,name=in_snapshot,json=inSnapshot,proto3" json:"in_snapshot,omitempty"`
+	Store         string                 `protobuf:"bytes,18,opt,name=store,proto3" json:"store,omitempty"`
+	Began         string                 `protobuf:"bytes,19,opt,name=began,proto3" json:"began,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -931,6 +934,27 @@ func (x *Progress) GetMaskMatches() []uint64 {
 		return x.MaskMatches
 	}
 	return nil
+}
+
+func (x *Progress) GetInSnapshot() bool {
+	if x != nil {
+		return x.InSnapshot
+	}
+	return false
+}
+
+func (x *Progress) GetStore() string {
+	if x != nil {
+		return x.Store
+	}
+	return ""
+}
+
+func (x *Progress) GetBegan() string {
+	if x != nil {
+		return x.Began
+	}
+	return ""
 }
 
 // Gap is changefeed.Gap.
@@ -1976,7 +2000,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\bprogress\x18\x02 \x01(\v2\x1d.zankv.changefeed.v1.ProgressR\bprogress\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\x12\x1f\n" +
 	"\vowner_epoch\x18\x04 \x01(\x04R\n" +
-	"ownerEpoch\"\x9a\x04\n" +
+	"ownerEpoch\"\xe7\x04\n" +
 	"\bProgress\x129\n" +
 	"\bposition\x18\x01 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\bposition\x12\x14\n" +
 	"\x05chain\x18\x02 \x01(\fR\x05chain\x12\x12\n" +
@@ -1996,7 +2020,11 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\x03gap\x18\r \x01(\v2\x18.zankv.changefeed.v1.GapR\x03gap\x12\x1a\n" +
 	"\brevision\x18\x0e \x01(\x04R\brevision\x12 \n" +
 	"\vuncompacted\x18\x0f \x01(\tR\vuncompacted\x12!\n" +
-	"\fmask_matches\x18\x10 \x03(\x04R\vmaskMatches\"\x87\x02\n" +
+	"\fmask_matches\x18\x10 \x03(\x04R\vmaskMatches\x12\x1f\n" +
+	"\vin_snapshot\x18\x11 \x01(\bR\n" +
+	"inSnapshot\x12\x14\n" +
+	"\x05store\x18\x12 \x01(\tR\x05store\x12\x14\n" +
+	"\x05began\x18\x13 \x01(\tR\x05began\"\x87\x02\n" +
 	"\x03Gap\x123\n" +
 	"\x05after\x18\x01 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\x05after\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x03R\x04from\x127\n" +
