@@ -67,7 +67,7 @@ func (w *world) loseTails() {
 	w.Log("the broker loses its last records")
 	w.settle()
 	sizes := map[string]int64{}
-	segments, err := filepath.Glob(w.dir + "/*/[pso]*/*.log")
+	segments, err := filepath.Glob(w.dir + "/data/*/[pso]*/*.log")
 	w.must(err)
 	for _, path := range segments {
 		info, err := os.Stat(path)
