@@ -77,8 +77,9 @@ func (c *carriers) startReverse(ctx context.Context) (string, error) {
 		}
 		if time.Since(told) >= 10*tell {
 			told = time.Now()
-			c.progress("waiting for a syncer of %s. On two machines, for a hot standby, run: %s",
-				strings.Join(idle, ", "), c.syncCommand())
+			c.say(Line{Step: stepReverse, State: Running, // also during the check
+				Message: fmt.Sprintf("waiting for a syncer of %s. On two machines, for a hot standby, run: %s",
+					strings.Join(idle, ", "), c.syncCommand())})
 		}
 		if err := wait.For(ctx, poll); err != nil {
 			return "", fmt.Errorf("no syncer runs for %s: run %s, or leave it for later with --no-reverse: %w",
@@ -208,8 +209,6 @@ func (c *carriers) prepareReverse(ctx context.Context) error {
 		ctx, cancel = context.WithTimeout(ctx, c.Timeout)
 		defer cancel()
 	}
-	c.current = stepReverse // what startReverse says belongs to its own step
-	defer func() { c.current = stepCheck }()
 	found, err := c.startReverse(ctx)
 	c.flowsBack = found
 	return err
