@@ -49,12 +49,15 @@ func TestMain(m *testing.M) {
 // undoFile matches the line that names an undo file.
 var undoFile = regexp.MustCompile(`to undo it: zankv-repair apply (\S+)\n`)
 
-// must runs a command that must succeed, and may only name an undo file on standard error. It returns the
-// standard output.
+// idleLink matches the progress of a switch that waits for a link's heartbeat.
+var idleLink = regexp.MustCompile(` +waiting for a sign of life from the link .*\n`)
+
+// must runs a command that must succeed, and may only name an undo file or an idle link on standard error. It returns
+// the standard output.
 func must(t *testing.T, words string, more ...string) string {
 	t.Helper()
 	r := command(t, words, more...)
-	if r.code != 0 || undoFile.ReplaceAllString(r.stderr, "") != "" {
+	if r.code != 0 || undoFile.ReplaceAllString(idleLink.ReplaceAllString(r.stderr, ""), "") != "" {
 		t.Fatalf("%s %q: exit %d: %s", words, more, r.code, r.stderr)
 	}
 	return r.stdout

@@ -37,6 +37,8 @@ func TestStatus(t *testing.T) {
 	t.Parallel()
 	w := pairtest.New(t)
 	stop := pairtest.Carry(t, w.A, w.B)
+	pairtest.MustSet(t, w.A, "k", "0")
+	pairtest.AllArrives(t, w.A, w.B) // a link that opens adds an entry to the log, which mustn't be among those counted
 	pairtest.MustSet(t, w.A, "k", "1")
 	testkit.Eventually(t, "dc-b has everything", func() bool {
 		s := standing(t, w)
