@@ -249,20 +249,26 @@ func TestRawMemoryOfReaders(t *testing.T) {
 type lossy struct {
 	net.Conn
 	lose  *atomic.Int64
-	armed bool
+	round int64 // it breaks only when this many batches were sent
+	lost  atomic.Int64
 }
 
 func (l *lossy) Write(b []byte) (int, error) {
-	l.armed = strings.Contains(string(b), "precious") && l.lose.Add(-1) >= 0
+	if strings.Contains(string(b), "precious") && l.lose.Add(-1) >= 0 {
+		defer l.lost.Add(1)
+	}
 	return l.Conn.Write(b)
 }
 
 func (l *lossy) Read(b []byte) (int, error) {
 	n, err := l.Conn.Read(b)
-	if l.armed {
-		return 0, io.EOF
+	if l.lost.Load() == 0 {
+		return n, err
 	}
-	return n, err
+	for end := time.Now().Add(testkit.Patience); l.lost.Load() < l.round && time.Now().Before(end); {
+		time.Sleep(time.Millisecond)
+	}
+	return 0, io.EOF
 }
 
 func TestRawLostAnswers(t *testing.T) {
