@@ -65,6 +65,8 @@ func (u *reuse) misfit(ctx context.Context, at place, partitions int) (string, e
 		return "the records of " + t.other, nil
 	case t.other != "": // it is refused when the partition is opened
 		return "", nil
+	case !t.last.Kind.OfStates() && !u.needs(at.topic):
+		return "", nil
 	case t.last.Kind.OfStates() != states:
 		return "another kind of records (--records)", nil
 	case !states:
@@ -99,6 +101,15 @@ func (u *reuse) misfit(ctx context.Context, at place, partitions int) (string, e
 		return "state records in other partitions (--partitioner, or another number of partitions)", nil
 	}
 	return "", nil
+}
+
+// needs reports whether the definition is known to write into a topic. Otherwise its name may only happen to fit
+// a template with {table}.
+func (u *reuse) needs(topic string) bool {
+	c := u.sink.config
+	return !c.byTable() || slices.ContainsFunc(u.spec.Filter.Tables, func(table string) bool {
+		return c.tableTopic(u.own.cluster, u.own.namespace, []byte(table)) == topic
+	})
 }
 
 // sample calls visit for the records with a value among a partition's first and last ones.

@@ -96,6 +96,7 @@ func TestCheckOfTables(t *testing.T) {
 	}{
 		{"dc-a", "", "", 2, "<nil>"},
 		{"dc-a", "", "users carts", 2, "<nil>"},
+		{"dc-a", "", "changes", 1, "another kind of records"},
 		{"dc-a", "", "", 3, "has 2 partitions"},
 		{"dc-a", "", "users", 3, "has 2 partitions"},
 		{"dc-b", "", "", 2, "another cluster"},
