@@ -88,8 +88,11 @@ func TestOptionsChooseRecordsOfState(t *testing.T) {
 		"--large reference --mask user:*:email,user:*:phone=hidden --drop-field user:*:password": "large       reference: how a value that is too large for a message is sent\n" +
 			"masked      user:*:email, by a hash\nmasked      user:*:phone, by \"hidden\"\ndropped     user:*:password\n",
 	} {
-		out := must(t, "changefeed create --sink-uri kafka://a:1/x "+options)
-		if !strings.Contains(out, "records of the whole state of a key") || !strings.Contains(out, want) {
+		r := command(t, "changefeed create --sink-uri kafka://a:1/x "+options)
+		if r.code != 0 || r.stderr != "warning: "+streamsWarning+"\n" {
+			t.Fatalf("%s: %+v", options, r)
+		}
+		if out := r.stdout; !strings.Contains(out, "records of the whole state of a key") || !strings.Contains(out, want) {
 			t.Errorf("%s: no %q in\n%s", options, want, out)
 		}
 	}
