@@ -96,6 +96,9 @@ func (l Link) lagBehind(ctx context.Context, goal *Goal) (Lag, error) {
 		for target := range sharing.All() {
 			s := placeOf(places[target], l.From.ID, namespace, uint32(n))
 			if err := l.usable(s, namespace, n, target); err != nil {
+				if now, failed := CutOf(ctx, l.To.Cluster, namespace); failed == nil && now != to {
+					return l.lagBehind(ctx, goal) // To has grown, and these are the places of its new partitions
+				}
 				return Lag{}, err
 			}
 			if lineage.Of(s) == contents.Lost {
