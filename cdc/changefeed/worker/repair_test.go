@@ -58,3 +58,27 @@ func TestLossIsRepairedOnce(t *testing.T) {
 		})
 	}
 }
+
+// Without heartbeats or writes, no checkpoint shows that the sink is back.
+func TestWarningEndsWhileIdle(t *testing.T) {
+	in(t, 1, func(w *world) {
+		w.spec.Records, w.spec.Heartbeat = changefeed.States, changefeed.Duration(changefeed.NoHeartbeat)
+		w.source.logs[0].add(10)
+		w.create()
+		first := w.start("a")
+		after(30 * time.Second)
+		first.stop()
+		back := time.Now().Add(time.Minute)
+		w.opener = func(*changefeed.Spec) (changefeed.Sink, error) {
+			if time.Now().Before(back) {
+				return nil, &changefeed.Error{Stage: changefeed.StageBroker, Code: changefeed.CodeBrokerDown}
+			}
+			return w.sink, nil
+		}
+		defer w.start("a").stop()
+		after(50 * time.Second)
+		w.wantState(0, changefeed.Warning, changefeed.CodeBrokerDown)
+		after(2 * time.Minute)
+		w.wantState(0, changefeed.Normal, "")
+	})
+}

@@ -18,9 +18,9 @@ type track struct {
 	// from before seenTime is still to come.
 	seen     event.Position
 	seenTime int64
-	// accepted says that the writer accepted something since the last restart or doubt.
-	accepted bool
-	samples  samples
+	// flowing says that an event or a bookmark was handled since the last restart or doubt.
+	flowing bool
+	samples samples
 }
 
 // samples holds positions that aren't durable yet, with their times. It keeps as many as it has
@@ -78,22 +78,21 @@ func (t *track) restart(at event.Position, time int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.given, t.event, t.seen, t.seenTime = at, at, at, time
-	t.samples.n, t.accepted = 0, false
+	t.samples.n, t.flowing = 0, false
 }
 
-// doubt clears asked, so that the sink counts as settled only after the writer accepts something
-// again.
+// doubt clears flowing, so that the sink counts as settled only after the next event or bookmark.
 func (t *track) doubt() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.accepted = false
+	t.flowing = false
 }
 
 // addEvent records an event that the writer accepted, or the position after a snapshot.
 func (t *track) addEvent(at event.Position, time int64) {
 	t.mu.Lock()
 	t.given, t.event, t.seen, t.seenTime = at, at, at, time
-	t.accepted = true
+	t.flowing = true
 	t.samples.add(at, time)
 	t.mu.Unlock()
 }
@@ -102,9 +101,9 @@ func (t *track) addEvent(at event.Position, time int64) {
 func (t *track) addBookmark(at event.Position, time int64, given bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.seen, t.seenTime = at, time
+	t.seen, t.seenTime, t.flowing = at, time, true
 	if given {
-		t.given, t.accepted = at, true
+		t.given = at
 	}
 }
 
@@ -129,7 +128,7 @@ type lag struct {
 	// writer accepted aren't durable yet.
 	since   int64
 	pending bool
-	// settled says that the writer accepted something and that all of it is durable.
+	// settled says that the feed flows, and that all that the writer accepted is durable.
 	settled bool
 }
 
@@ -138,7 +137,7 @@ func (t *track) lag(durable event.Position) lag {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.samples.drop(durable)
-	l := lag{position: durable, since: t.seenTime, settled: t.accepted && durable.Compare(t.given) >= 0}
+	l := lag{position: durable, since: t.seenTime, settled: t.flowing && durable.Compare(t.given) >= 0}
 	if durable.Compare(t.event) >= 0 {
 		if t.seen.Compare(durable) > 0 {
 			l.position = t.seen
