@@ -248,25 +248,25 @@ func TestRawMemoryOfReaders(t *testing.T) {
 // lossy is a connection that breaks instead of delivering an answer.
 type lossy struct {
 	net.Conn
-	lose  *atomic.Int64
-	round int64 // it breaks only when this many batches were sent
-	lost  atomic.Int64
+	lose *atomic.Int64
+	// lost gets an element for each batch whose answer is lost. The connection breaks when it is full.
+	lost chan struct{}
 }
 
 func (l *lossy) Write(b []byte) (int, error) {
 	if strings.Contains(string(b), "precious") && l.lose.Add(-1) >= 0 {
-		defer l.lost.Add(1)
+		defer func() { l.lost <- struct{}{} }()
 	}
 	return l.Conn.Write(b)
 }
 
 func (l *lossy) Read(b []byte) (int, error) {
 	n, err := l.Conn.Read(b)
-	if l.lost.Load() == 0 {
+	if len(l.lost) == 0 {
 		return n, err
 	}
-	for end := time.Now().Add(testkit.Patience); l.lost.Load() < l.round && time.Now().Before(end); {
-		time.Sleep(time.Millisecond)
+	for range cap(l.lost) {
+		<-l.lost
 	}
 	return 0, io.EOF
 }
@@ -277,7 +277,7 @@ func TestRawLostAnswers(t *testing.T) {
 	lose.Store(3)
 	c.cluster.dialer.network = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
-		return &lossy{Conn: conn, lose: &lose}, err
+		return &lossy{Conn: conn, lose: &lose, lost: make(chan struct{}, 1)}, err
 	}
 	topic := rawTopic(t, c, allOf(c, 1))
 	succeeds(t, writeNumbered(ctx, topic, 0, 0, 2, "precious"))

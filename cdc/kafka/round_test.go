@@ -93,7 +93,7 @@ func loseAnswers(cl *cluster) *atomic.Int64 {
 	lose := new(atomic.Int64)
 	cl.dialer.network = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
-		return &lossy{Conn: conn, lose: lose, round: maxUnanswered}, err
+		return &lossy{Conn: conn, lose: lose, lost: make(chan struct{}, maxUnanswered)}, err
 	}
 	return lose
 }
