@@ -16,6 +16,12 @@ func copied(m *event.Mutation) bool { return m.Origin != nil && m.Command == Tak
 
 func forgetsKey(m *event.Mutation) bool { return copied(m) && m.Op == event.OpDel && !m.Tombstone }
 
+// forgetsExpired reports whether a copy removes a key that had expired before the snapshot, and left no tombstone.
+func forgetsExpired(m *event.Mutation) bool {
+	at := m.Before.ExpireAt
+	return m.RemovesKey() && !m.Tombstone && at != 0 && at <= m.Version.Time/1e6
+}
+
 func forgetsElements(m *event.Mutation) bool {
 	if m.Op == event.OpBits {
 		return !m.Whole && !slices.ContainsFunc(m.Elements, func(e event.Element) bool {
@@ -45,7 +51,7 @@ func (r *decider) decideCopy() {
 	switch {
 	case m.Op == event.OpDel && st.Exists && r.outdated():
 		r.forgetKey()
-	case forgetsKey(m):
+	case forgetsKey(m), !st.Exists && forgetsExpired(m):
 	case st.Exists && r.raisesFloor():
 		r.copyFloor()
 	default:
@@ -79,12 +85,13 @@ func (r *decider) forgetKey() {
 	r.d.Again = r.m.Tombstone
 }
 
-// forgetsExpiry reports whether the relay has removed the same key with the same expiry, without a tombstone, and
-// the watermark has passed all its versions. A tombstone would keep only the expiry, until an hour after it.
+// forgetsExpiry reports whether the relay has removed the same key with the same expiry, without a tombstone. The
+// key must have expired, or the watermark must have passed all its versions. A tombstone would stay until an hour
+// after the expiry.
 func (r *decider) forgetsExpiry() bool {
 	m, st := r.m, &r.st
 	return r.inStep && m.RemovesKey() && !m.Tombstone && st.ExpireAt != 0 && m.Before.ExpireAt == st.ExpireAt &&
-		max(st.Version.Time, st.Floor.Time, st.ExpiryVersion.Time) <= r.env.Watermark
+		(forgetsExpired(m) || max(st.Version.Time, st.Floor.Time, st.ExpiryVersion.Time) <= r.env.Watermark)
 }
 
 // raisesFloor reports whether a copy has a write of the whole key that wasn't here. A string is its

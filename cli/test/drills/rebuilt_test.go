@@ -23,3 +23,34 @@ func TestRestoredWithOtherPartitions(t *testing.T) {
 		}
 	})
 }
+
+// The rebuilt cluster removes the expired keys of its first full syncs at once. Its own full syncs then remove them
+// from the others, whose watermarks have waited for it, and one relays that.
+func TestRebuiltClusterInAMeshLeavesNoTombstones(t *testing.T) {
+	play(t, 1, setup{mesh: true, partitions: [2]int{1, 1}}, func(d *drill) {
+		d.settleLinks()
+		d.failOver()
+		d.do("set s0 v ex 5; hset h0 f v; expire h0 5")
+		pass(10 * time.Second)
+		d.unlinkAll()
+		d.unsent, d.standby = nil, d.build(d.standby.ID, 1)
+		d.reconnect()
+		d.run(d.command("close"))
+		d.link(d.primary)
+		d.link(d.third)
+		pass(time.Minute)
+		d.network.Delay(d.standby.Host, d.primary.Host, 2*time.Second)
+		for _, to := range []*cluster{d.primary, d.third} {
+			before := d.fullSyncs()
+			syncer := d.spawnSyncer(d.standby, d.syncCommands(d.standby, to)[0])
+			d.syncers[d.standby.ID] = append(d.syncers[d.standby.ID], syncer)
+			for d.fullSyncs() == before {
+				pass(10 * time.Millisecond)
+			}
+			pass(2 * time.Second) // the relayed rows arrive during the primary's full sync
+		}
+		pass(10 * time.Second)
+		d.network.Delay(d.standby.Host, d.primary.Host, 0)
+		d.verifyTidy()
+	})
+}
