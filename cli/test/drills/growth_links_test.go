@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/repair/links"
 )
 
 // fullSyncs counts those that the syncers have begun.
@@ -163,5 +166,30 @@ func TestDrainedLinkHasLostNothing(t *testing.T) {
 		d.link(d.primary)
 		d.verify()
 		noFullSync()
+	})
+}
+
+// A distant tool has read the target's count before a growth, and reads its checkpoints after it.
+func TestLagWhileTheTargetGrows(t *testing.T) {
+	play(t, 1, setup{partitions: [2]int{2, 1}}, func(d *drill) {
+		d.work(20)
+		d.catchUp()
+		host := d.office.Neighbour()
+		end := func(c *cluster) links.End {
+			nodes := client.DialThrough(host.Dial, []string{c.GRPC})
+			d.Cleanup(func() { nodes.Close() })
+			return links.End{Cluster: nodes, ID: c.ID}
+		}
+		link := links.Link{From: end(d.primary), To: end(d.standby)}
+		sure(link.Lag(d.ctx, "default"))(d) // connects
+		d.network.Delay(host, d.standby.Host, time.Second)
+		read := make(chan error)
+		go func() {
+			_, err := link.Lag(d.ctx, "default")
+			read <- err
+		}()
+		pass(1100 * time.Millisecond)
+		d.standby.Grow(d.T, 2)
+		d.must(<-read)
 	})
 }
