@@ -204,6 +204,7 @@ func lastComplete(c store.MutationPosition) event.Position {
 
 // start begins the periodic work. at is the source's first answer to Confirm.
 func (w *Writer) start(ctx context.Context, at Moment) {
+	w.mu.moment = at
 	if at.Origins != nil {
 		w.mu.origins, w.mu.ahead = &replaypb.Origins{}, at
 	}

@@ -24,7 +24,7 @@ func (d *drill) failOver() {
 // fallBehind gives the primary writes that it doesn't send.
 func (d *drill) fallBehind() {
 	d.catchUp()
-	if d.growthIsDue() && !d.mesh { // a growth leaves nothing to catch up with
+	if d.growthIsDue() { // a growth leaves nothing to catch up with
 		if d.work(10); !d.tryGrow(d.primary, false) {
 			d.catchUp()
 		}

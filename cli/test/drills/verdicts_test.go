@@ -112,3 +112,28 @@ func TestDiffShowsTheEntriesOfAStream(t *testing.T) {
 		}
 	})
 }
+
+// The relay brings a write before the standby has heard of the growth, so all children have to pass its time.
+func TestFailoverAfterRelayedGrowth(t *testing.T) {
+	for name, wait := range map[string]func(*drill){
+		"without lag":    (*drill).catchUp,
+		"a little later": func(*drill) { pass(4 * time.Second) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 1, setup{mesh: true, partitions: [2]int{1, 1}}, func(d *drill) {
+				d.settleLinks()
+				d.network.Delay(d.primary.Host, d.standby.Host, 500*time.Millisecond)
+				d.mustGrow(d.primary, false)
+				d.syncers["dc-a"][0].end()
+				d.network.Delay(d.primary.Host, d.standby.Host, 0)
+				d.do("set a 1")
+				pass(5 * time.Second)
+				d.link(d.primary)
+				wait(d)
+				d.stopSending()
+				d.stop(d.primary)
+				d.promote()
+			})
+		})
+	}
+}

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -138,7 +139,7 @@ func (s *survey) gaps() {
 	}
 }
 
-// skipped adds changes that a cluster has skipped, unless they are on their way from their origin.
+// skipped adds changes that a cluster has skipped. If they are on their way from their origin, they count as lag.
 func (s *survey) skipped(k *known, namespace string, skipped client.Skipped) {
 	gap := Gap{
 		Cluster: k.id, Namespace: namespace, Origin: skipped.Origin, Holder: skipped.Relay,
@@ -150,6 +151,8 @@ func (s *survey) skipped(k *known, namespace string, skipped client.Skipped) {
 	case skipped.Syncs:
 		gap.Action = fmt.Sprintf("a full sync from %s brings them: check that its syncer runs", gap.Holder)
 	case direct != nil && direct.State == WayRuns:
+		// The link may lack only a heartbeat, but a failover couldn't tell that from a write.
+		direct.Entries = cmp.Or(direct.Entries, 1)
 		return
 	case s.find(gap.Origin) != nil:
 		gap.Action = fmt.Sprintf("start or resume the syncer from %s to %s. If that link is given up, remove its "+
