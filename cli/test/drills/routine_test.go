@@ -71,6 +71,9 @@ func (d *drill) grow(c *cluster) {
 	}
 	d.tell("%s grows to %d partitions", c, 2*c.Partitions)
 	d.finishSwitch(c)
+	if c == d.standby {
+		d.removeFenced()
+	}
 	c.Grow(d.T, 2*c.Partitions)
 	c.grown = time.Now()
 	d.work(20)
