@@ -1,6 +1,6 @@
 // Command runner runs a suite of tests, and prints only what matters: the closing line of each
-// package, and the output of failed tests. It exits with 1 if a test of the suite failed, was skipped
-// or didn't run.
+// package, the slowest packages, and the output of failed tests. It exits with 1 if a test of the
+// suite failed, was skipped or didn't run.
 //
 //	runner [-race] main|system|check   the tests of make test, make test-system or make check
 //	runner short                       the tests of make quick, which may skip

@@ -14,6 +14,7 @@ type event struct {
 	Package string
 	Test    string
 	Output  string
+	Elapsed float64
 }
 
 type testName struct{ pkg, test string }
@@ -27,6 +28,7 @@ type report struct {
 	failures []failure
 	failed   bool
 	passed   int
+	took     durations
 
 	pending        map[testName]bool // expected tests without a result
 	done, packages int
@@ -44,7 +46,10 @@ const beginningLines, beginningWidth = 12, 600
 
 // newReport returns a report that writes to out. With short it accepts skipped tests.
 func newReport(out io.Writer, short bool) *report {
-	return &report{out: out, short: short, output: map[testName]*strings.Builder{}, pending: map[testName]bool{}}
+	return &report{
+		out: out, short: short, output: map[testName]*strings.Builder{}, pending: map[testName]bool{},
+		took: durations{},
+	}
 }
 
 // expect adds tests that must run, and the number of their packages.
@@ -76,6 +81,7 @@ func (r *report) read(in io.Reader) error {
 // finish repeats how the output of each failed test begins, because the whole output is often too
 // long to find the reason. It returns true if tests ran, and none failed, was skipped or is missing.
 func (r *report) finish() bool {
+	r.took.printSlowest(r.out)
 	for _, f := range r.failures {
 		fmt.Fprintf(r.out, "failed: %s %s\n%s", f.pkg, f.test, f.beginning)
 	}
@@ -128,6 +134,9 @@ func (r *report) add(e event) {
 	if e.Action == "pass" || e.Action == "fail" || e.Action == "skip" {
 		delete(r.output, t)
 		delete(r.pending, t)
+		if e.Test == "" {
+			r.took[e.Package] += e.Elapsed
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -83,5 +84,21 @@ func TestReport(t *testing.T) {
 				t.Errorf("got %t and %q, want %t and %q", ok, out.String(), c.ok, c.out)
 			}
 		})
+	}
+}
+
+// A package may run in two batches, with and without the race detector.
+func TestSlowestPackages(t *testing.T) {
+	var out strings.Builder
+	r := newReport(&out, false)
+	for i := range 12 {
+		r.add(event{Action: "pass", Package: fmt.Sprint("p", i), Elapsed: float64(i)})
+	}
+	r.add(event{Action: "pass", Package: "p0", Test: "TestA", Elapsed: 99})
+	r.add(event{Action: "fail", Package: "p1", Elapsed: 20})
+	r.finish()
+	got := out.String()
+	if !strings.HasPrefix(got, "slowest packages:\n    21 s  p1\n    11 s  p11\n") || !strings.HasSuffix(got, " p3\n") {
+		t.Errorf("got %q", got)
 	}
 }
