@@ -27,7 +27,7 @@ func BenchmarkAppend(b *testing.B) {
 			b.ReportMetric(r.Sink.PerSecond(), "sink/s")
 			b.ReportMetric(r.Bare.PerSecond(), "bare/s")
 			b.ReportMetric(r.Sink.MBPerSecond(), "MB/s")
-			b.ReportMetric(r.Ratio(), "ratio")
+			b.ReportMetric(r.Sink.PerSecond()/r.Bare.PerSecond(), "ratio")
 		})
 	}
 }

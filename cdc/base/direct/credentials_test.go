@@ -144,7 +144,8 @@ func TestWhereCredentialsComeFrom(t *testing.T) {
 
 func TestSeveralClusters(t *testing.T) {
 	a, b, plain := newCluster(t, "a", true), newCluster(t, "b", true), newCluster(t, "c", false)
-	must(a.dir.Trust(b.dir.Own())) // so both certificates would do for b, and the cluster's id has to decide
+	// So both certificates would do for b, and the cluster's id has to decide.
+	must(a.dir.Trust(filepath.Join(filepath.Dir(b.dir.CA()), "authority.crt")))
 	ctx := must(Settings{
 		Cert: a.operator.Cert + "," + b.operator.Cert, Key: a.operator.Key + "," + b.operator.Key, CA: a.operator.CA,
 		Except:    plain.grpc + "," + plain.http,

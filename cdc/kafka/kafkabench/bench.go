@@ -43,9 +43,6 @@ func (r Rate) MBPerSecond() float64 { return float64(r.Bytes) / 1e6 / r.Took.Sec
 // Result has the rates of both sides.
 type Result struct{ Sink, Bare Rate }
 
-// Ratio returns the sink's speed relative to the bare producer's.
-func (r Result) Ratio() float64 { return r.Sink.PerSecond() / r.Bare.PerSecond() }
-
 const (
 	// bytesPerCall is how many bytes of messages the sink gets with one call.
 	bytesPerCall = 512 << 10

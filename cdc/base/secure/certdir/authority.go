@@ -36,9 +36,6 @@ func clusterOf(authority *x509.Certificate) string {
 // CA returns the path of the file with all trusted authorities.
 func (d *Dir) CA() string { return d.file(caFile) }
 
-// Own returns the path of the file that other clusters Trust.
-func (d *Dir) Own() string { return d.file(ownFile) }
-
 // Secret returns the path of the file with the authority's key.
 func (d *Dir) Secret() string { return d.file(currentFile) }
 
