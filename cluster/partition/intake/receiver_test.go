@@ -123,3 +123,11 @@ func TestHealedKeysAreForgotten(t *testing.T) {
 		}
 	}
 }
+
+func TestGrowthBeforeTheFirstFullSyncIsNoRebuild(t *testing.T) {
+	at := store.Sender{Partitions: 2, History: store.FormerHistory}
+	got := leading(t, Options{Cluster: "dc-b"}).describeSender(&at, Life{History: 7, Born: 100})
+	if !got.NeedsSync || got.Why != "there was no full sync yet" {
+		t.Errorf("got %+v", got)
+	}
+}

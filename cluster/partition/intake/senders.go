@@ -245,13 +245,15 @@ func (r *Receiver) describeSender(at *store.Sender, life Life) SenderStatus {
 	}
 }
 
+const neverSynced = "there was no full sync yet"
+
 // needsSync returns the reason why a sender can't continue from its checkpoint, or "" if it can.
 func (all sources) needsSync(at *store.Sender, watermark int64) string {
 	switch {
 	case at.Sync != nil:
 		return fmt.Sprintf("a full sync from %s is under way: rows are here up to key %q", at.Sync.Base, clipKey(at.Sync.Through))
 	case at.Reached.Position.IsZero():
-		return "there was no full sync yet"
+		return neverSynced
 	case at.Time < watermark:
 		return fmt.Sprintf("its position, %s at time %d, is older than the tombstone watermark, %d: keys that were "+
 			"deleted here could come back", at.Reached, at.Time, watermark)
@@ -260,8 +262,11 @@ func (all sources) needsSync(at *store.Sender, watermark int64) string {
 }
 
 func anotherHistory(at *store.Sender, life Life) string {
-	if life.inherits(at) {
+	switch {
+	case life.inherits(at):
 		return "the sender's namespace has grown before all its changes were here"
+	case at.History == store.FormerHistory && at.Time == 0: // no time tells a child from a rebuilt partition
+		return neverSynced
 	}
 	return fmt.Sprintf("its position, %s, belongs to another history (%s) than the sender's (%s), which was "+
 		"rebuilt or restored: a full sync follows, which deletes nothing that the sender lost",
