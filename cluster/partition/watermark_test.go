@@ -78,6 +78,12 @@ func (c *cluster) watermark(clock *manual, pass time.Duration) int64 {
 	return at.Watermark
 }
 
+// synced returns the row of a sender that has had its first full sync.
+func synced(partitions uint32, time int64) *store.Sender {
+	reached := store.MutationPosition{Position: event.Position{Term: 2, Index: 5}, Done: store.AllDone}
+	return &store.Sender{Partitions: partitions, Hash: meta.HashCRC16, Reached: reached, Time: time}
+}
+
 // The watermark follows the slowest of all peers and senders, but is never older than TombstoneTTL.
 func TestWatermarkGoesWithTheSlowest(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
@@ -91,15 +97,15 @@ func TestWatermarkGoesWithTheSlowest(t *testing.T) {
 		}
 		base := now() - int64(50*time.Minute)
 		id := store.SenderID{Cluster: "dc-c", Namespace: "default"}
-		c.own(store.PeerChange("dc-b", &store.Peer{Confirmed: base + 100e9}), store.SenderChange(id, &store.Sender{Time: base + 50e9}))
+		c.own(store.PeerChange("dc-b", &store.Peer{Confirmed: base + 100e9}), store.SenderChange(id, synced(1, base + 50e9)))
 		if got := c.watermark(&clock, time.Minute); got != base+50e9 {
 			t.Fatalf("%d, want the sender's %d", got, base+50e9)
 		}
-		c.own(store.SenderChange(id, &store.Sender{Time: base + 59e9}))
+		c.own(store.SenderChange(id, synced(1, base + 59e9)))
 		if got := c.watermark(&clock, time.Minute); got != base+50e9 {
 			t.Fatalf("it rose by less than a step, to %d", got)
 		}
-		c.own(store.SenderChange(id, &store.Sender{Time: base + 500e9}))
+		c.own(store.SenderChange(id, synced(1, base + 500e9)))
 		if got := c.watermark(&clock, time.Second); got != base+50e9 {
 			t.Fatalf("it rose to %d before its time", got)
 		}
@@ -125,7 +131,7 @@ func TestWatermarkPassesStrangers(t *testing.T) {
 		c.do("set", "k", "v")
 		base := clock.now().UnixNano()
 		from := func(n uint32, time int64) event.OwnChange {
-			return store.SenderChange(store.SenderID{Cluster: "dc-c", Namespace: "default", Partition: n}, &store.Sender{Partitions: 4, Hash: meta.HashCRC16, Time: time})
+			return store.SenderChange(store.SenderID{Cluster: "dc-c", Namespace: "default", Partition: n}, synced(4, time))
 		}
 		c.own(from(0, base-1800e9), from(1, base-600e9), from(2, base-1700e9))
 		if got := c.watermark(&clock, time.Minute); got != base-600e9 {
@@ -142,7 +148,7 @@ func TestWatermarkStaysBelowWhatIsToCome(t *testing.T) {
 		c := replicating(t, &clock, nil)
 		c.do("hset", "h", "f", "1")
 		ahead := clock.now().Add(20 * time.Hour).UnixNano()
-		c.own(store.SenderChange(store.SenderID{Cluster: "dc-c", Namespace: "default"}, &store.Sender{Time: ahead}))
+		c.own(store.SenderChange(store.SenderID{Cluster: "dc-c", Namespace: "default"}, synced(1, ahead)))
 		at := c.watermark(&clock, time.Minute)
 		if st, _ := c.leader().replica.State(); at == 0 || at >= st.Clock {
 			t.Fatalf("watermark %d, the partition's clock %d", at, st.Clock)

@@ -27,7 +27,6 @@ func (r Hooks) ExpiryCutoff(wall int64) int64 {
 // change that is still to come. It returns 0 if one of them is unknown.
 func (r *Receiver) slowestWall(now time.Time) (int64, error) {
 	origins, err := r.origins()
-	unheard := func(o store.Origin) bool { return !o.Gone && (len(o.Via) > 0 || o.Time == 0) }
 	if err != nil || slices.ContainsFunc(origins, unheard) {
 		return 0, err
 	}

@@ -87,6 +87,10 @@ func (r *Receiver) origins() ([]store.Origin, error) {
 	return snap.Origins(r.opts.Cut)
 }
 
+// unheard reports whether an origin has changes that no sender's row accounts for: they are relayed, or one of its
+// partitions has yet to finish its first full sync.
+func unheard(o store.Origin) bool { return !o.Gone && (len(o.Via) > 0 || o.Time == 0) }
+
 // keepOrigins stores the origins' times before a sender is forgotten. Snapshots need them to tell
 // which of a dead cluster's versions they include. The batch must be a barrier.
 func (r *Receiver) keepOrigins(b *Batch) error {

@@ -3,6 +3,7 @@ package intake
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine/mem"
@@ -129,5 +130,22 @@ func TestGrowthBeforeTheFirstFullSyncIsNoRebuild(t *testing.T) {
 	got := leading(t, Options{Cluster: "dc-b"}).describeSender(&at, Life{History: 7, Born: 100})
 	if !got.NeedsSync || got.Why != "there was no full sync yet" {
 		t.Errorf("got %+v", got)
+	}
+}
+
+// The partitions of a link begin one by one. A later one's full sync needs the tombstones too.
+func TestWatermarkWaitsForAllPartitionsOfASender(t *testing.T) {
+	now := time.Unix(2e9, 0)
+	opts := Options{Cluster: "dc-b", Cut: store.Partitioning{Hash: meta.HashCRC16, Partitions: 1}}
+	opts.Replication.TombstoneTTL = 24 * time.Hour
+	at := store.Sender{Partitions: 2, Hash: meta.HashCRC16, Time: now.UnixNano()}
+	at.Reached.Position = event.Position{Term: 2, Index: 5}
+	var rows []event.OwnChange
+	for n, want := range []time.Time{now.Add(-24 * time.Hour), now} {
+		id := store.SenderID{Cluster: "dc-a", Namespace: "default", Partition: uint32(n)}
+		rows = append(rows, store.SenderChange(id, &at))
+		if got, err := leading(t, opts, rows...).confirmedTime(now); err != nil || got != want.UnixNano() {
+			t.Errorf("with %d of 2 senders: got %v, %v; want %v", len(rows), time.Unix(0, got), err, want)
+		}
 	}
 }

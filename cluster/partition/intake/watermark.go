@@ -100,7 +100,7 @@ func (r *Receiver) confirmedTime(now time.Time) (int64, error) {
 	}
 	origins, err := r.origins()
 	for _, o := range origins {
-		if len(o.Via) > 0 && !o.Gone {
+		if unheard(o) {
 			take(o.Time)
 		}
 	}
