@@ -72,7 +72,7 @@ type run struct {
 	result  Result
 	cuts    []backupfmt.Cut
 	keys    []int64 // by partition
-	touched touched
+	touched Touched
 	spill   spill
 	flushes flushes
 }
@@ -228,7 +228,7 @@ func (r *run) change(heirs store.Numbers, m *event.Mutation, names event.Names) 
 	r.result.Changes++
 	if m.Op == event.OpRange {
 		for partition := range heirs.All() {
-			r.touched.addRange(partition, m.Key, m.Value)
+			r.touched.AddRange(partition, m.Key, m.Value)
 			for i := range buckets {
 				if err := r.spill.add(i, ofArchive, partition, m, names); err != nil {
 					return err
@@ -244,7 +244,7 @@ func (r *run) change(heirs store.Numbers, m *event.Mutation, names event.Names) 
 	if heirs.Count > 1 {
 		partition = r.cut.PartitionOf(m.Key)
 	}
-	r.touched.add(h)
+	r.touched.Add(m.Key)
 	return r.spill.add(int(h%buckets), ofArchive, partition, m, names)
 }
 

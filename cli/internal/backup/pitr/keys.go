@@ -34,7 +34,7 @@ func (r *run) file(ctx context.Context, f *backupdir.File) error {
 	changed := false
 	var partition uint32
 	wanted := false
-	var state []byte // of a stream
+	rows := rowMaker{kind: h.Type}
 	for {
 		rec, err := in.Next()
 		if errors.Is(err, io.EOF) {
@@ -51,10 +51,9 @@ func (r *run) file(ctx context.Context, f *backupdir.File) error {
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			at := hash(key)
 			partition = r.cut.PartitionOf(key)
-			if changed = r.touched.has(partition, key, at); changed {
-				bucket = int(at % buckets)
+			if changed = r.touched.Has(partition, key); changed {
+				bucket = int(hash(key) % buckets)
 			} else if err := r.copy(h, key, rec); err != nil {
 				return err
 			}
@@ -62,11 +61,7 @@ func (r *run) file(ctx context.Context, f *backupdir.File) error {
 		switch {
 		case !wanted:
 		case changed:
-			if h.Type == backupfmt.Stream && rec.Begins {
-				first, _ := rec.StreamRows()
-				state = append(state[:0], first...)
-			}
-			err = r.spill.add(bucket, ofBase, partition, row(h.Type, key, rec, state), names)
+			err = r.spill.add(bucket, ofBase, partition, rows.next(key, rec), names)
 		case h.Type == backupfmt.KV:
 			err = r.maker.String(rec.Value)
 		default:
@@ -87,6 +82,20 @@ func (r *run) copy(h *backupfmt.Header, key []byte, rec *backupfmt.Record) error
 		table, rest = split(key) // the base may have it in the file for keys without a table
 	}
 	return r.maker.Key(table, h.Type, rest, &rec.Facts)
+}
+
+// rowMaker turns the records of a file into mutations.
+type rowMaker struct {
+	kind  backupfmt.Type
+	state []byte // of the present stream; only its first record has it
+}
+
+func (r *rowMaker) next(key []byte, rec *backupfmt.Record) *event.Mutation {
+	if r.kind == backupfmt.Stream && rec.Begins {
+		first, _ := rec.StreamRows()
+		r.state = append(r.state[:0], first...)
+	}
+	return row(r.kind, key, rec, r.state)
 }
 
 // row returns a record as a mutation that writes it. state is that of a stream.
@@ -168,11 +177,7 @@ func (r *run) content(fold *event.Fold, key []byte, meta *event.Meta) error {
 	case event.TypeString, event.TypeJSON:
 		return r.maker.String(meta.Value)
 	case event.TypeBitmap:
-		value := make([]byte, meta.Count)
-		for e := range fold.Elements(key) {
-			copy(value[int(binary.BigEndian.Uint32(e.Sub))*event.SegmentBytes:], e.Value)
-		}
-		return r.maker.String(value)
+		return r.maker.String(Bitmap(fold, key, meta.Count))
 	}
 	var all []backupfmt.Element
 	if meta.Type == event.TypeStream {
@@ -186,6 +191,15 @@ func (r *run) content(fold *event.Fold, key []byte, meta *event.Meta) error {
 		}
 	}
 	return r.maker.Elements(all)
+}
+
+// Bitmap returns a folded bitmap of some length as a string.
+func Bitmap(fold *event.Fold, key []byte, length uint64) []byte {
+	value := make([]byte, length)
+	for e := range fold.Elements(key) {
+		copy(value[int(binary.BigEndian.Uint32(e.Sub))*event.SegmentBytes:], e.Value)
+	}
+	return value
 }
 
 // own reports whether a table has files of its own. So do the tables in the base, and new ones as

@@ -64,8 +64,8 @@ func (s *spill) each(bucket int, parser *event.Parser, visit func(partition uint
 	return nil
 }
 
-// touched remembers which keys changed. It may also report a key that didn't.
-type touched struct {
+// Touched remembers which keys changed. It may also report a key that didn't.
+type Touched struct {
 	bits []uint64
 	// ranges are those that were deleted, by partition.
 	ranges map[uint32][][2][]byte
@@ -75,15 +75,17 @@ type touched struct {
 // of the others is reported.
 const touchedBits = 27
 
-func (t *touched) add(h uint64) {
+// Add adds a key.
+func (t *Touched) Add(key []byte) {
 	if t.bits == nil {
 		t.bits = make([]uint64, 1<<touchedBits/64)
 	}
-	bit := h >> (64 - touchedBits)
+	bit := hash(key) >> (64 - touchedBits)
 	t.bits[bit/64] |= 1 << (bit % 64)
 }
 
-func (t *touched) addRange(partition uint32, from, to []byte) {
+// AddRange adds the keys of a partition in [from, to). An empty to is above all keys.
+func (t *Touched) AddRange(partition uint32, from, to []byte) {
 	if t.ranges == nil {
 		t.ranges = map[uint32][][2][]byte{}
 	}
@@ -93,8 +95,9 @@ func (t *touched) addRange(partition uint32, from, to []byte) {
 	}
 }
 
-func (t *touched) has(partition uint32, key []byte, h uint64) bool {
-	if bit := h >> (64 - touchedBits); t.bits != nil && t.bits[bit/64]&(1<<(bit%64)) != 0 {
+// Has reports whether a key of a partition may have been added.
+func (t *Touched) Has(partition uint32, key []byte) bool {
+	if bit := hash(key) >> (64 - touchedBits); t.bits != nil && t.bits[bit/64]&(1<<(bit%64)) != 0 {
 		return true
 	}
 	return slices.ContainsFunc(t.ranges[partition], func(r [2][]byte) bool {

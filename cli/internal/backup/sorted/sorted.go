@@ -1,9 +1,9 @@
 // Package sorted spills records to disk that don't fit into memory, and reads them back by key.
 //
 // A Writer takes records in any order. It sorts them in memory, a run at a time. Each reads the
-// records of one key from the runs as they are. Finish merges the runs into one File, for ranges of
-// keys. A run or a File keeps one key of every block in memory. The files are temporary, and nothing
-// is synced.
+// records of one key from the runs as they are, and All merges them. Finish merges them into one
+// File, for ranges of keys. A run or a File keeps one key of every block in memory. The files are
+// temporary, and nothing is synced.
 package sorted
 
 import (
@@ -47,6 +47,9 @@ type Writer struct {
 // NewWriter returns a Writer that works in a folder, which it creates when it needs it. End the Writer
 // with Finish or Remove.
 func NewWriter(dir string) *Writer { return &Writer{dir: dir, most: runBytes} }
+
+// NewSmallWriter is NewWriter with half the memory.
+func NewSmallWriter(dir string) *Writer { return &Writer{dir: dir, most: runBytes / 2} }
 
 // Add adds a record. It copies both slices.
 func (w *Writer) Add(key, value []byte) error {
@@ -163,31 +166,45 @@ func (r *runs) Pop() any {
 	return last
 }
 
-// Finish sorts all records. Of several records with one key, merge makes one, in the order in which
-// they were added. The Writer must not be used afterwards.
-func (w *Writer) Finish(merge func(older, newer []byte) []byte) (_ *File, err error) {
+// All visits all records by key, and those of one key in the order in which they were added. visit may keep the
+// slices. The Writer is empty afterwards.
+func (w *Writer) All(visit func(key, value []byte) error) (err error) {
 	defer func() { err = errors.Join(err, w.Remove()) }()
 	if err := w.flush(); err != nil {
-		return nil, err
+		return err
 	}
 	all := make(runs, len(w.runs))
 	for age, f := range w.runs {
-		all[age] = &run{in: bufio.NewReaderSize(io.NewSectionReader(f.file, 0, f.size), 256<<10), age: age}
+		all[age] = &run{in: bufio.NewReaderSize(io.NewSectionReader(f.file, 0, f.size), blockBytes), age: age}
 		if all[age].next, err = readRecord(all[age].in); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	heap.Init(&all)
-	return w.merge(&all, merge)
+	for heap.Init(&all); len(all) > 0; {
+		r := all[0]
+		if err := visit(r.next.key, r.next.value); err != nil {
+			return err
+		}
+		if r.next, err = readRecord(r.in); errors.Is(err, io.EOF) {
+			_ = w.runs[r.age].file.Truncate(0) // only to free the space
+			heap.Pop(&all)
+		} else if err != nil {
+			return err
+		} else {
+			heap.Fix(&all, 0)
+		}
+	}
+	return nil
 }
 
-func (w *Writer) merge(all *runs, merge func(older, newer []byte) []byte) (*File, error) {
+// Finish sorts all records. Of several records with one key, merge makes one, in the order in which
+// they were added. The Writer must not be used afterwards.
+func (w *Writer) Finish(merge func(older, newer []byte) []byte) (*File, error) {
 	out, err := w.create("sorted")
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, w.Remove())
 	}
-	f := out.file
-	buffer := bufio.NewWriterSize(f, 1<<20)
+	buffer := bufio.NewWriterSize(out.file, 1<<20)
 	var last *record
 	put := func() error {
 		if last == nil {
@@ -195,25 +212,17 @@ func (w *Writer) merge(all *runs, merge func(older, newer []byte) []byte) (*File
 		}
 		return out.put(buffer, last)
 	}
-	for len(*all) > 0 {
-		r := (*all)[0]
-		next := r.next
-		if r.next, err = readRecord(r.in); errors.Is(err, io.EOF) {
-			_ = w.runs[r.age].file.Truncate(0) // only to free the space
-			heap.Pop(all)
-		} else if err != nil {
-			return nil, errors.Join(err, f.Close())
-		} else {
-			heap.Fix(all, 0)
+	err = w.All(func(key, value []byte) error {
+		if last != nil && bytes.Equal(last.key, key) {
+			last.value = merge(last.value, value)
+			return nil
 		}
-		if last != nil && bytes.Equal(last.key, next.key) {
-			last.value = merge(last.value, next.value)
-			continue
-		}
-		if err := put(); err != nil {
-			return nil, errors.Join(err, f.Close())
-		}
-		last = &next
+		err := put()
+		last = &record{key, value}
+		return err
+	})
+	if err != nil {
+		return nil, errors.Join(err, out.Close())
 	}
 	return out, errors.Join(put(), buffer.Flush())
 }
