@@ -33,7 +33,7 @@ func definitionFlags() []cli.Flag {
 				"as 0=2-1041,1=latest"},
 		&cli.StringFlag{Name: "to", DefaultText: "never",
 			Usage: "`PLACE` to stop at: a time (exclusive), or positions (inclusive) such as 0=2-1041,1=2-99"},
-	}, append(filterFlags(),
+	}, append(program.FilterFlags(),
 		&cli.StringFlag{Name: "format", DefaultText: "json", Usage: "`FORMAT` of the changes in the sink: json or debezium"},
 		&cli.DurationFlag{Name: "heartbeat", DefaultText: "5s", Usage: "`INTERVAL` at which a partition without changes reports its position; 0: never"},
 		&cli.StringFlag{Name: "bandwidth",
@@ -179,7 +179,7 @@ func printWarnings(c *cli.Context, warnings ...string) {
 
 // definition reads the definition of a new changefeed from the options.
 func definition(c *cli.Context) (changefeed.Spec, error) {
-	f, err := filter(c)
+	f, err := program.Filter(c)
 	if err != nil {
 		return changefeed.Spec{}, err
 	}
@@ -341,7 +341,7 @@ func changes(c *cli.Context) (admin.Change, error) {
 		return change, failure.Misuse(errors.New(
 			"update: nothing to change: give at least one of --" + strings.Join(definitions, ", --")))
 	}
-	f, err := filter(c)
+	f, err := program.Filter(c)
 	if err != nil {
 		return change, err
 	}

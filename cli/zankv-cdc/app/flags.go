@@ -1,17 +1,13 @@
 package app
 
 import (
-	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cdc/base/database"
-	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/client"
-	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 )
@@ -51,33 +47,6 @@ func addresses(c *cli.Context) ([]string, error) {
 // misused returns an error that names the command, its wrong option and the reason.
 func misused(c *cli.Context, flag string, err error) error {
 	return failure.Misuse(fmt.Errorf("%s: --%s: %w", c.Command.Name, flag, err))
-}
-
-func filterFlags() []cli.Flag {
-	return []cli.Flag{
-		program.TablesFlag(),
-		&cli.StringSliceFlag{Name: "key", Usage: "only keys that match one of these `PATTERNS`, in the syntax of KEYS, separated by commas (a comma within one: \\,); may be repeated"},
-		&cli.StringSliceFlag{Name: "op", Usage: "only these `OPS`, separated by commas, or with ! all but these; may be repeated. There are " + strings.Join(event.OpNames(), " ")},
-		&cli.StringSliceFlag{Name: "origin", Usage: "only changes first made in these clusters: `IDS`, separated by commas; !ID excludes a cluster; may be repeated"},
-	}
-}
-
-// filter reads the filter from the options.
-func filter(c *cli.Context) (changefeed.Filter, error) {
-	tables, err := program.Tables(c, "table")
-	if err != nil {
-		return changefeed.Filter{}, err
-	}
-	f := changefeed.Filter{
-		Tables: tables, Keys: program.List(c.StringSlice("key"), true), Ops: program.List(c.StringSlice("op"), false),
-		Origins: program.List(c.StringSlice("origin"), false),
-	}
-	for flag, values := range map[string][]string{"table": f.Tables, "key": f.Keys, "op": f.Ops, "origin": f.Origins} {
-		if c.IsSet(flag) && len(values) == 0 {
-			return f, misused(c, flag, errors.New("names nothing"))
-		}
-	}
-	return f, nil
 }
 
 // placeIn returns the positions or times in an option, with the times in RFC 3339.

@@ -77,7 +77,7 @@ func tailCommand() *cli.Command {
 		&cli.Uint64Flag{Name: "count", Aliases: []string{"n"},
 			Usage: "stop after `N` events that pass the filter; 0: no limit"},
 	}
-	flags = append(flags, filterFlags()...)
+	flags = append(flags, program.FilterFlags()...)
 	flags = append(flags,
 		plainKeysFlag(),
 		&cli.BoolFlag{Name: "no-digests", Usage: "don't print digests of filtered changes"},
@@ -152,7 +152,7 @@ func tailFormat(c *cli.Context, p *tail.Finder, matches *tail.Matches) (func() t
 	if c.Bool("plain-keys") && c.String("format") != "json" {
 		return nil, misused(c, "plain-keys", errors.New("is for the format json"))
 	}
-	f, err := filter(c)
+	f, err := program.Filter(c)
 	if err != nil {
 		return nil, err
 	}
