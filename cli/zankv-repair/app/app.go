@@ -30,6 +30,7 @@ Exit codes and error codes:
    2  invalid        the arguments contradict each other, or don't fit the clusters
    2  unconfirmed    the command needs confirmation; in scripts, pass --no-confirm
    3  refused        it isn't safe in the current state. If the message offers --force, that overrides the refusal
+   3  compacted      the log or the archive lacks changes that are needed
    4  not-found      no such row, namespace or partition
    5  unavailable    no node answered in time; try again
    5  incomplete     diff or loss ended early, diff skipped keys, or status skipped a cluster or topic; the message \
@@ -41,13 +42,13 @@ Exit codes and error codes:
 func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 	app := program.Prepare(&cli.App{
 		Name:        "zankv-repair",
-		Usage:       "compare and repair clusters, resolve conflicts, and switch clients from one cluster to another",
+		Usage:       "undo bad writes, compare and repair clusters, and switch clients from one cluster to another",
 		Description: appDescription,
 		Reader:      stdin,
 		Writer:      stdout,
 		ErrWriter:   stderr,
 		Commands: program.TakePassword(
-			diffCommand(), applyCommand(), lossCommand(), exportCommand(), conflictsCommand(),
+			diffCommand(), undoCommand(), applyCommand(), lossCommand(), exportCommand(), conflictsCommand(),
 			switchoverCommand(), failoverCommand(), failbackCommand(), statusCommand(), closeCommand(),
 			restoredCommand(),
 		),

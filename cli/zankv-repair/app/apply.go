@@ -28,13 +28,14 @@ import (
 func applyCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "apply",
-		Usage: "apply a repair plan from diff, so that its keys are equal in both clusters",
+		Usage: "apply a repair plan from diff or undo",
 		UsageText: "zankv-repair apply FILE [--a HOST:GRPC[,…]] [--b HOST:GRPC[,…]] [--through A|B] " +
 			"[--undo FILE] [--dry-run] [--no-confirm] [--json]\n" +
 			"zankv-repair apply FILE.undo --print [--a HOST:GRPC[,…]] [--json]",
 		Description: `Writes each key in one cluster, as a client would, and waits until the syncer has replicated
 it to the other one. Taking the side that gets the writes always succeeds, and loses no write of its clients. Any
-other key that has changed since the plan was made is left and named, and the exit code is 6.
+other key that has changed since the plan was made is left and named, and the exit code is 6. A plan of
+undo needs one cluster, and no syncer.
 
 The losing content is saved first, in FILE.undo. That is a plan, too: apply FILE.undo brings the content back.
 If apply ends early, run it again to resume.
@@ -67,7 +68,7 @@ Examples:
 
 func runApply(c *cli.Context) error {
 	if c.NArg() != 1 {
-		return failure.Misuse(errors.New("apply: name one plan, as diff --plan writes it"))
+		return failure.Misuse(errors.New("apply: name one plan, as diff or undo writes it"))
 	}
 	a := &applying{c: c, path: c.Args().First()}
 	defer a.close()
@@ -81,8 +82,12 @@ func runApply(c *cli.Context) error {
 	if c.Bool("print") {
 		return a.printLacking()
 	}
-	if !c.Bool("json") {
-		head := a.plan.Head
+	switch head := a.plan.Head; {
+	case c.Bool("json"):
+	case head.B.Cluster == "":
+		fmt.Fprintf(c.App.ErrWriter, "the plan writes %s in %s, and skips %d\n",
+			term.Count(counts[plan.Put], "key"), head.A.Cluster, counts[plan.Leave])
+	default:
 		fmt.Fprintf(c.App.ErrWriter, "the plan takes %s from %s, %d from %s and %d from its file, and skips %d. "+
 			"All writes go to %s\n", term.Count(counts[plan.TakeA], "key"), head.A.Cluster, counts[plan.TakeB],
 			head.B.Cluster, counts[plan.Put], counts[plan.Leave], []plan.Party{head.A, head.B}[a.through].Cluster)
@@ -122,9 +127,13 @@ func (a *applying) carryOut(further []int) error {
 		return err
 	}
 	defer undo.Close()
+	ended, left := "run diff again to see what differs", leftAdvice
+	if a.plan.Head.B.Cluster == "" {
+		ended = "make a new plan for the keys that were left"
+		left = ended
+	}
 	if undo.Ended {
-		return failure.New(failure.Conflict, "run diff again to see what differs",
-			"the plan was already applied; %s undoes it", path)
+		return failure.New(failure.Conflict, ended, "the plan was already applied; %s undoes it", path)
 	}
 	o := apply.Options{
 		Next: a.plan.Next, Databases: map[int]apply.Sides{0: a.sides}, Through: a.through, Undo: undo,
@@ -148,7 +157,7 @@ func (a *applying) carryOut(further []int) error {
 			term.Count(r.Written, "key"), r.Equal, r.Left, applyLine(c, path))
 	}
 	if err == nil && r.Left > 0 {
-		err = failure.New(failure.Conflict, leftAdvice, "%s left", term.Count(r.Left, "key"))
+		err = failure.New(failure.Conflict, left, "%s left", term.Count(r.Left, "key"))
 	}
 	return err
 }

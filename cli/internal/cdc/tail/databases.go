@@ -71,6 +71,21 @@ func (p DatabasePlaces) Of(number int) Places {
 	return p.all
 }
 
+// Listed returns the databases that a list names, or nil if the places aren't a list.
+func (p DatabasePlaces) Listed() []int { return slices.Sorted(maps.Keys(p.each)) }
+
+// ByPartition returns a list's places in a database. A single place is returned for each of some partitions.
+func (p DatabasePlaces) ByPartition(database int, numbers Numbers) map[uint32]string {
+	if p.each != nil {
+		return p.each[database].each
+	}
+	all := map[uint32]string{}
+	for _, n := range numbers {
+		all[n] = p.all.all
+	}
+	return all
+}
+
 // IsPosition reports whether the places are a single position, which is valid in one partition
 // only.
 func (p DatabasePlaces) IsPosition() bool { return changefeed.NamesPartitions(p.all.all) }

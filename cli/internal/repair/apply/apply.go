@@ -1,4 +1,4 @@
-// Package apply carries out a plan: it gives keys the same content in two clusters again.
+// Package apply carries out a plan: it gives keys a saved content, or the same content in two clusters.
 //
 // Model. All writes go into one cluster, as the commands of a client, and the syncer carries them to the other
 // one. So a key has one version in both. Each write is a script, which the partition's leader runs atomically.

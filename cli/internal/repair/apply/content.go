@@ -120,8 +120,8 @@ func Batches(ctx context.Context, keys [][]byte, clients []*redis.Client, do fun
 	return do(from, len(keys))
 }
 
-// sum returns a digest of the content, for undo files.
-func (c *Content) sum() string {
+// Sum returns a digest of the content, for put lines.
+func (c *Content) Sum() string {
 	if c.Dump == nil {
 		return "absent"
 	}

@@ -97,11 +97,11 @@ func (r *run) keep(o *Outcome, now *sight) *Change {
 	return change
 }
 
-// put carries out a line of an undo file.
+// put carries out a line that has its content.
 func put(o *Outcome, old Content) *Change {
 	wanted := Content{Dump: o.Entry.Dump, ExpireAt: o.Entry.ExpireAt}
-	switch sum := old.sum(); {
-	case sum == wanted.sum():
+	switch sum := old.Sum(); {
+	case sum == wanted.Sum():
 		o.Equal = true
 	case o.Entry.Sum == unknownSum:
 		o.Left = "the write that it undoes was interrupted, or merged by a link; " +

@@ -160,7 +160,7 @@ func (u *Undo) line(line string) error {
 	e, err := plan.Parse(line)
 	if err == nil {
 		u.lines++
-		u.recent[e.Name()] = saved{e.Sum, (&Content{Dump: e.Dump, ExpireAt: e.ExpireAt}).sum()}
+		u.recent[e.Name()] = saved{e.Sum, (&Content{Dump: e.Dump, ExpireAt: e.ExpireAt}).Sum()}
 	}
 	return err
 }
@@ -181,7 +181,7 @@ func (u *Undo) entry(c *Change) *plan.Entry {
 		Dump: c.Lost.Dump,
 	}
 	if c.whole != nil {
-		e.Sum = c.whole.sum()
+		e.Sum = c.whole.Sum()
 	}
 	return e
 }
@@ -197,7 +197,7 @@ func (u *Undo) save(changes []*Change) error {
 		if c.Lost == nil {
 			continue
 		}
-		e, lost := u.entry(c), c.Lost.sum()
+		e, lost := u.entry(c), c.Lost.Sum()
 		switch {
 		case c.Lost.TooLarge:
 			text = fmt.Appendf(text, "# %s is too large to be saved. %s was %q\n", e.Name(), c.Probe.Line(), c.Probed)
@@ -279,7 +279,7 @@ func (u *Undo) has(key []byte) bool {
 
 // wrote reports whether an earlier run of the plan has written this content of a key, and then ended.
 func (u *Undo) wrote(key []byte, c *Content) bool {
-	return u != nil && u.plan != "" && u.recent[u.name(key)].after == c.sum()
+	return u != nil && u.plan != "" && u.recent[u.name(key)].after == c.Sum()
 }
 
 // covers reports whether a line of the plan is done.

@@ -1,5 +1,5 @@
-// Package plan reads and writes plans: text files that say, for each key that differs between two
-// clusters, which content it gets in both.
+// Package plan reads and writes plans: text files that say, for each key that is damaged or differs
+// between two clusters, which content it gets.
 //
 // Format. A plan has a line for each fact, and people may edit it. Spaces separate words. A quoted
 // word is a Go string, so any bytes fit on a line. Everything after a # outside quotes is for people.
@@ -12,14 +12,16 @@
 //	take B "users:43" VERSION VERSION   both get the content of B
 //	leave "users:44" VERSION VERSION    nothing is done
 //	put "users:45" if=SUM at=MS dump=BASE64   both get this content; without dump they lose the key
+//	leave "users:45" if=SUM at=MS dump=BASE64 nothing is done, unless a person makes it a put
 //	take A "users:46" db=1 VERSION VERSION    any line about a key may name a database after the key
 //	through "users:99"                  all keys below this one were compared
 //	through "users:99" db=1             the same in database 1, and all lower databases were compared
 //	end                                 all keys were compared
 //
 // The two versions are the latest of the key in A and in B, as TIME@CLUSTER, or "none" if there is no
-// such key. If a version has changed since, the line isn't carried out. A put line is in undo files: SUM is the digest of
-// the content that must be there, and MS is the expiry. A plan of put lines may name no nodes of B.
+// such key. If a version has changed since, the line isn't carried out. A put line is in undo files and in
+// the plans of package undo: SUM is the digest of the content that must be there, and MS is the expiry. A plan of
+// put lines may name no nodes of B.
 //
 // A line without db= is about the plan's namespace itself. Each line names its own database, so people
 // can move and delete lines. A release without databases in plans fails on that word before it writes
@@ -70,7 +72,7 @@ type Entry struct {
 	// Database is the number of the key's database in the plan's namespace; 0 is the namespace itself.
 	Database int
 	A, B     contents.Version // not of Put
-	// Sum, ExpireAt (ms) and Dump are of Put. Dump is nil if the key is to go.
+	// Sum, ExpireAt (ms) and Dump are of Put, and of a Leave that may become one. Dump is nil if the key is to go.
 	Sum      string
 	ExpireAt int64
 	Dump     []byte
@@ -93,7 +95,7 @@ func AppendHead(dst []byte, h Head, notes ...string) []byte {
 func Append(dst []byte, e *Entry) []byte {
 	dst = append(append(dst, e.Choice...), ' ')
 	dst = appendKey(dst, e.Database, e.Key)
-	if e.Choice == Put {
+	if e.Choice == Put || e.Sum != "" {
 		dst = fmt.Appendf(dst, " if=%s at=%d", e.Sum, e.ExpireAt)
 		if e.Dump != nil {
 			dst = base64.StdEncoding.AppendEncode(append(dst, " dump="...), e.Dump)
@@ -287,7 +289,11 @@ func entry(words []string) (e *Entry, err error) {
 	if e.Database, rest, err = cutDatabase(rest); err != nil {
 		return nil, err
 	}
-	switch e.Choice {
+	form := e.Choice
+	if form == Leave && len(rest) > 1 && strings.HasPrefix(rest[1], "if=") {
+		form = Put
+	}
+	switch form {
 	case TakeA, TakeB, Leave:
 		if len(rest) != 3 {
 			return nil, fmt.Errorf("want %s, a key in quotes and two versions", e.Choice)

@@ -1,0 +1,166 @@
+package undo
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/zankv/zankv/cdc/event"
+)
+
+// repair is a damaged key without its bad changes. Its methods get the key with them as is.
+type repair struct {
+	want content
+	// built is the first good command whose result depends on the damage, or "". want lacks its change.
+	// builtOn has such commands for single elements. A write that doesn't read the register ends that.
+	built   string
+	builtOn map[string]string
+	// written is set by any good change of the value.
+	written bool
+}
+
+// dependent returns a command that has built on the damage, or "".
+func (r *repair) dependent() string {
+	if r.built != "" || len(r.builtOn) == 0 {
+		return r.built
+	}
+	return slices.Min(slices.Collect(maps.Values(r.builtOn)))
+}
+
+// carries reports whether a good change moves damaged data to another key.
+func (r *repair) carries(is *content, c *change) bool {
+	switch {
+	case !c.moves():
+		return false
+	case c.Op == event.OpSRem:
+		return r.want.kind != is.kind || !r.want.elements[string(c.Elements[0].Sub)].exists
+	}
+	return r.dependent() != "" || !is.sameValue(&r.want) || c.replaces() && is.expireAt != r.want.expireAt
+}
+
+// follow makes a good change on both sides. It reports whether that has overwritten all damage.
+func (r *repair) follow(is *content, c *change) (healed bool) {
+	if c.Op.ChangesExpiry() {
+		is.expireAt, r.want.expireAt = c.ExpireAt, c.ExpireAt
+		return false
+	}
+	r.written = true
+	switch {
+	case c.replaces():
+		return r.replace(is, c)
+	case divided(c.Type) && (r.want.kind == c.Type || !r.want.exists()):
+		r.followElements(is, c)
+		is.apply(c.Mutation)
+		r.want.dropIfEmpty()
+	case r.built == "" && is.sameValue(&r.want):
+		is.apply(c.Mutation)
+		r.takeValue(is)
+	default:
+		r.built = cmp.Or(r.built, c.Command, c.Op.String())
+		is.apply(c.Mutation)
+	}
+	return false
+}
+
+// takeValue leaves only the expiry to be repaired.
+func (r *repair) takeValue(is *content) {
+	r.want.kind, r.want.body, r.want.elements = is.kind, is.body, maps.Clone(is.elements)
+	r.built, r.builtOn = "", nil
+}
+
+// replace follows a write of the whole key.
+func (r *repair) replace(is *content, c *change) (healed bool) {
+	old := *is
+	is.apply(c.Mutation)
+	keptExpiry := old.exists() && is.expireAt == old.expireAt && old.expireAt != r.want.expireAt
+	switch {
+	case c.by(copying) && is.exists() && is.kind == old.kind:
+		r.followCopy(&old, is)
+		healed = r.dependent() == "" && is.equal(&r.want)
+		r.built = cmp.Or(r.built, c.Command)
+	case keptExpiry && c.by(documenting):
+		r.takeValue(is)
+	case keptExpiry && c.by(keeping) && is.expireAt != 0: // KEEPTTL, or the client has named the same time
+		r.takeValue(is)
+		r.built = c.Command
+	default:
+		healed = true
+	}
+	return healed
+}
+
+// followCopy takes the registers that a copy has changed. The others may still be damaged.
+func (r *repair) followCopy(old, is *content) {
+	if is.expireAt != old.expireAt {
+		r.want.expireAt = is.expireAt
+	}
+	if !divided(is.kind) || r.want.kind != is.kind && r.want.exists() {
+		if !is.sameValue(old) {
+			r.takeValue(is)
+		}
+		return
+	}
+	if r.want.kind, r.built = is.kind, ""; r.want.body == old.body {
+		r.want.body = is.body
+	}
+	for _, name := range differing(old, is) {
+		r.want.set(name, is.elements[name])
+		delete(r.builtOn, name)
+	}
+	r.want.dropIfEmpty()
+}
+
+// followElements follows a change of fields or members, before it is made in is.
+func (r *repair) followElements(is *content, c *change) {
+	if r.want.kind = c.Type; c.WritesWhole() {
+		for name := range is.elements {
+			r.followElement(is, c, name, element{})
+		}
+		if r.want.body == is.body {
+			r.want.body = nil
+		}
+	}
+	for i := range c.Elements {
+		r.followElement(is, c, string(c.Elements[i].Sub), written(c.Mutation, &c.Elements[i]))
+	}
+}
+
+func (r *repair) followElement(is *content, c *change, name string, next element) {
+	has, wanted := is.get(name, c.Now), r.want.get(name, c.Now)
+	if c.Type == event.TypeHash {
+		if c.by(counting) {
+			next.score = wanted.score
+		}
+		has.score, wanted.score = 0, 0
+	}
+	damaged := has != wanted || r.builtOn[name] != ""
+	switch {
+	case damaged && (c.by(counting) || c.by(ranking) && wanted.exists):
+		if r.builtOn == nil {
+			r.builtOn = map[string]string{}
+		}
+		r.builtOn[name] = c.Command
+	case damaged && c.by(timing) && next.exists:
+		wanted.score = next.score
+		r.want.set(name, wanted)
+	default:
+		r.want.set(name, next)
+		delete(r.builtOn, name)
+	}
+}
+
+// differing returns the names of the elements that differ, in order.
+func differing(a, b *content) (names []string) {
+	for name, e := range a.elements {
+		if e != b.elements[name] {
+			names = append(names, name)
+		}
+	}
+	for name := range b.elements {
+		if !a.elements[name].exists {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
