@@ -98,6 +98,7 @@ func allSections(o *Options) []Section {
 		syncSection(o, broker),
 		fullSyncSection(o, broker),
 		backupSection(o),
+		undoSection(o),
 		importSection(o),
 		largeImportSection(o),
 		switchSection(o),
