@@ -35,7 +35,7 @@ help: ## this list
 run: deps-run build ## install what is missing, build, start a cluster on this machine
 	@exec bin/zankv local --partitions 1
 
-demo: deps-run build ## show two data centres with a failover, a conflict, a failback and a backup (KAFKA=HOST:PORT)
+demo: deps-run build ## show two data centres with a failover, a failback, a backup and an undo (KAFKA=HOST:PORT)
 	@exec bin/zankv demo $(if $(KAFKA),--kafka '$(KAFKA)')
 
 build: ## build every command into bin/

@@ -12,7 +12,7 @@ import (
 func demoCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "demo",
-		Usage: "show two data centres with a failover, a conflict, a failback and a backup",
+		Usage: "show two data centres with a failover, a failback, a backup and an undo",
 		Description: `Starts two clusters, their syncers and a small application, and prints each command before it runs
 it. Afterwards all keep running, with both web consoles, until Ctrl-C removes them and their data. It needs the
 programs zankv-cdc, zankv-repair and backup, beside zankv or in PATH.`,

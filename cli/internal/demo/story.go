@@ -38,6 +38,7 @@ func (s *story) steps() []step {
 		{"Start the way back, which stops at a conflict", s.findConflict},
 		{"Repair the conflict, and switch back while the application writes", s.failBack},
 		{"Back up the primary", s.backUp},
+		{"Undo a bad deploy, and keep the write after it", s.undo},
 	}
 }
 
@@ -220,6 +221,27 @@ func (s *story) backUp(ctx context.Context) error {
 	}
 	_, err = s.run(ctx, 0, "backup", "verify", "backups")
 	return err
+}
+
+func (s *story) undo(ctx context.Context) error {
+	const user = "users:ada"
+	var times []string // before each write
+	for _, fields := range []string{"email ada@example.com city London", "email null city null", "city Paris"} {
+		times = append(times, time.Now().UTC().Format(time.RFC3339Nano))
+		if err := s.redis(ctx, s.a, append([]string{"HSET", user}, strings.Fields(fields)...)...); err != nil {
+			return err
+		}
+	}
+	s.say("The second write is a bug's. A restore would lose the third one, too.")
+	_, err := s.run(ctx, 0, "zankv-repair", "undo", "--nodes", s.a.nodes(), "--from", times[1], "--until", times[2],
+		"--table", "users", "--backup", "backups", "--plan", "undo.txt")
+	if err != nil {
+		return err
+	}
+	if _, err := s.run(ctx, 0, "zankv-repair", "apply", "undo.txt", "--no-confirm"); err != nil {
+		return err
+	}
+	return s.redis(ctx, s.a, "HMGET", user, "email", "city")
 }
 
 // redis prints a Redis command as a terminal of redis-cli shows it, sends it, and prints the reply.

@@ -63,7 +63,8 @@ func playDemo(t *testing.T, zankv string, args ...string) string {
 	want(t, out, `(?s)\$ zankv-cdc tail .* rpush +list +cart:ada +"book".*`+
 		`\$ zankv-repair failover .*\$ zankv-repair failback .*diverged [^\n]*"cart:ada" .*"lamp".*"teapot".*`+
 		`--diverged dc-b\n.*resolved 1 key.*dc-a has all \d+ acknowledged orders.*\["book","teapot"\].*`+
-		`--print\n +RPUSH "cart:ada" "lamp"\n.*\$ backup .* intact\n`)
+		`--print\n +RPUSH "cart:ada" "lamp"\n.*\$ backup .* intact\n.*`+
+		`\$ zankv-repair undo .*repairs 1 key.*\["ada@example.com","Paris"\]`)
 	moves := regexp.MustCompile(`moved from \S+:(\d{3})\d\d to \S+:(\d{3})\d\d\.`).FindAllStringSubmatch(out, -1)
 	if len(moves) != 2 || moves[0][1] == moves[0][2] || moves[1][2] != moves[0][1] {
 		t.Errorf("the application hasn't moved to the other cluster's ports and back:\n%s", out)
