@@ -149,7 +149,7 @@ func (t *timeline) measure(m *event.Mutation) {
 	for i := range m.Elements {
 		t.added += len(m.Elements[i].Sub) + len(m.Elements[i].Value) + elementBytes
 	}
-	if t.added < maxKeyBytes/4 && (m.Type != event.TypeBitmap || m.Count <= maxKeyBytes) {
+	if t.added < maxKeyBytes/4 {
 		return
 	}
 	if t.added = 0; t.size() > maxKeyBytes {

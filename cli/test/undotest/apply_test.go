@@ -1,0 +1,109 @@
+package undotest
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cli/internal/program"
+	"github.com/zankv/zankv/cli/test/virtual"
+)
+
+func TestEditedPlanAndLaterWrite(t *testing.T) {
+	withSite(t, 2, func(s *site) {
+		s.do("mset a 1 b 1 c 1 n 1")
+		window := s.window("mset a 50 b 50 c 50 n 50")
+		s.do("incr n")
+		s.undo(6, window)
+		edited := strings.NewReplacer(`put "a"`, `leave "a"`, `leave "n"`, `put "n"`).Replace(s.file("undo.txt"))
+		s.must(os.WriteFile("undo.txt", []byte(edited), 0o600))
+		s.do("set b later")
+		s.apply(6, `"b": it was changed since`)
+		s.want("mget a b c n", "[50 later 1 1]")
+	})
+}
+
+// A client writes after undo has read the log, and before it reads the key.
+func TestWriteWhilePlanning(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		s.do("hset k a 1")
+		window := s.window("hset k a bad")
+		s.onRequest("DUMP", func() error { return s.send(0, "hset k b later").Err() })
+		s.undo(6, window, "changed while the plan was made")
+	})
+}
+
+func TestApplyResumes(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		s.do(many("k", 1500, "old"))
+		s.undo(0, s.window(many("k", 1500, "bad")))
+		s.onRequest("RESTORE\r\n$5\r\nk:9", func() error { return net.ErrClosed })
+		s.apply(1)
+		s.want("mget k:0 k:999", "[old bad]")
+		s.dial = s.office.Dial
+		s.apply(0, " 0 left alone")
+		s.want("mget k:0 k:999", "[old old]")
+		s.run(0, "zankv-repair apply --no-confirm undo.txt.undo", "1500 keys written")
+	})
+}
+
+// onRequest calls f before a tool sends a text. An error fails the connection.
+func (s *site) onRequest(text string, f func() error) {
+	s.dial = func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := s.office.Dial(ctx, address)
+		return watched{conn, text, f}, err
+	}
+}
+
+type watched struct {
+	net.Conn
+	text string
+	f    func() error
+}
+
+func (w watched) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte(w.text)) {
+		if err := w.f(); err != nil {
+			return 0, err
+		}
+	}
+	return w.Conn.Write(p)
+}
+
+func TestStandbyAndFeed(t *testing.T) {
+	withSite(t, 2, func(s *site) {
+		standby := &virtual.Cluster{ID: "dc-b", Host: s.network.Host(), Partitions: 1}
+		s.network.Delay(s.cluster.Host, standby.Host, 50*time.Millisecond)
+		s.network.Delay(s.office, standby.Host, 50*time.Millisecond)
+		standby.Start(s.T)
+		s.run(0, "zankv-repair close --nodes "+standby.GRPC)
+		var syncer sync.WaitGroup
+		defer syncer.Wait()
+		ctx, stop := context.WithCancel(direct.WithNetwork(s.Context(), s.dial))
+		defer stop()
+		syncer.Go(func() {
+			program.Run(ctx, tools["zankv-cdc"](nil, io.Discard, io.Discard),
+				[]string{"zankv-cdc", "sync", "--source", s.cluster.GRPC, "--target", standby.GRPC})
+		})
+		s.do("wait; hset h a 1; rpush l x y")
+		window := s.window("flushdb; set new bad")
+		s.do("hset h b 2; wait")
+		s.undo(0, window+" --nodes "+standby.GRPC+" --origin dc-b", "no change in the window")
+		s.undo(0, window+" --nodes "+standby.GRPC+" --origin dc-a", "repairs 3 keys")
+		s.apply(3, "closed to clients")
+		s.undo(0, window)
+		s.apply(0)
+		s.run(0, "zankv-cdc tail --format text --key h", `a = "1", b = "2"`, "by restore")
+		s.do("wait")
+		s.run(0, "zankv-repair diff --a "+s.cluster.GRPC+" --b "+standby.GRPC)
+		s.clients[0] = standby.Client(0)
+		s.want("hgetall h; lrange l 0 -1; exists new", "[a 1 b 2] [x y] 0")
+	})
+}

@@ -1,0 +1,4 @@
+// Package undotest tests zankv-repair undo, with the real tools and real nodes in a bubble.
+//
+//zankv:test norace
+package undotest
