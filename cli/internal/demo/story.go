@@ -1,11 +1,13 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -225,15 +227,18 @@ func (s *story) backUp(ctx context.Context) error {
 
 func (s *story) undo(ctx context.Context) error {
 	const user = "users:ada"
-	var times []string // before each write
 	for _, fields := range []string{"email ada@example.com city London", "email null city null", "city Paris"} {
-		times = append(times, time.Now().UTC().Format(time.RFC3339Nano))
 		if err := s.redis(ctx, s.a, append([]string{"HSET", user}, strings.Fields(fields)...)...); err != nil {
 			return err
 		}
 	}
 	s.say("The second write is a bug's. A restore would lose the third one, too.")
-	_, err := s.run(ctx, 0, "zankv-repair", "undo", "--nodes", s.a.nodes(), "--from", times[1], "--until", times[2],
+	history, err := s.run(ctx, 0, "zankv-cdc", "history", "--nodes", s.a.nodes(), user)
+	bad := regexp.MustCompile(`(\S+) +hset .*"null"`).FindStringSubmatch(history)
+	if err != nil || bad == nil {
+		return cmp.Or(err, errors.New("the history lacks the bad write"))
+	}
+	_, err = s.run(ctx, 0, "zankv-repair", "undo", "--nodes", s.a.nodes(), "--from", bad[1], "--until", bad[1],
 		"--table", "users", "--backup", "backups", "--plan", "undo.txt")
 	if err != nil {
 		return err
