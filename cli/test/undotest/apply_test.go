@@ -30,6 +30,33 @@ func TestEditedPlanAndLaterWrite(t *testing.T) {
 	})
 }
 
+func TestPassword(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		window := s.window("set k bad")
+		s.cluster.SetPassword(s.T, "secret")
+		s.do("wait")
+		s.undo(2, window, "password")
+		s.undo(0, window+" --password secret", "repairs 1 key")
+		s.run(0, "zankv-repair apply undo.txt --no-confirm --password secret", "1 key written")
+	})
+}
+
+func TestPlanShowsTheDifference(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		long := strings.Repeat("x", 500)
+		s.do("set s " + long + "old; rpush l 1 2 3 4 5 6 7 8 old; zadd z 1800000000000 m")
+		s.undo(0, s.window("set s "+long+"bad; lset l 8 bad; zadd z 0.1 m"))
+		for _, want := range []string{
+			`xbad"; future: string …"x`, `now: list of 9 (… "bad"); future: list of 9 (… "old")`,
+			`("m" = 0.1); future: zset of 1 ("m" = 1800000000000)`,
+		} {
+			if got := s.file("undo.txt"); !strings.Contains(got, want) {
+				s.Errorf("want %s in\n%s", want, got)
+			}
+		}
+	})
+}
+
 // A client writes after undo has read the log, and before it reads the key.
 func TestWriteWhilePlanning(t *testing.T) {
 	withSite(t, 1, func(s *site) {

@@ -19,6 +19,7 @@ var rules = []rule{
 	{"set K 7", "expire K 5", "incr K", "get K", "1", "incr built on"},
 	{"set K 7", "expire K 5000", "incr K", "get K; ttl K", "8 -1", ""},
 	{"set K 1", "expire K 5000", "set K 2 keepttl", "get K", "2", "set built on"},
+	{"set K 1", "expire K 5000", "set K 2 keepttl; persist K", "get K", "2", ""},
 	{"hset K a 1 b 2", "hexpire K 5 fields 1 a", "", "hgetall K", "[a 1 b 2]", ""},
 	{"hset K a 1", "hset K a 2", "hexpireat K " + far + " fields 1 a", "hget K a; hexpiretime K fields 1 a",
 		"1 [" + far + "]", ""},

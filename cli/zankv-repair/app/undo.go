@@ -79,6 +79,9 @@ func runUndo(c *cli.Context) error {
 		return err
 	}
 	s, err := undo.Run(c.Context, o)
+	if err != nil && c.Context.Err() != nil {
+		return failure.New(failure.Incomplete, "repeat the command", "undo ended early, and wrote no plan: %w", err)
+	}
 	if err != nil {
 		return err
 	}

@@ -13,10 +13,10 @@ import (
 	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
-// shownElements is how many elements a line of the plan shows of each side.
-const shownElements = 8
+// A line of the plan shows so many elements of each side, and so many characters of each value.
+const shownElements, shownCharacters = 8, 128
 
-// describe returns a known content for people, on one line. Of a collection it shows where the other one differs.
+// describe returns a known content for people, on one line. It shows where the other one differs.
 func describe(c, other *content) string {
 	if !c.exists() {
 		return "absent"
@@ -24,9 +24,10 @@ func describe(c, other *content) string {
 	text := c.kind.String()
 	switch {
 	case divided(c.kind):
-		text += listed(len(c.elements), "", differing(c, sameKind(other, c)), c.describeElement)
+		text += listed(len(c.elements), "", differing(c, sameKind(other, c)),
+			func(name string) string { return c.describeElement(name, other) })
 	case c.kind.OneValue():
-		text += " " + quoted(string(c.decoded().String))
+		text += " " + excerpt(string(c.decoded().String), string(sameKind(other, c).decoded().String))
 	default:
 		items, others, skipped := c.items(), sameKind(other, c).items(), ""
 		count := len(items)
@@ -60,14 +61,14 @@ func listed(count int, skipped string, names []string, show func(string) string)
 	return fmt.Sprintf(" of %d (%s%s)", count, skipped, strings.Join(shown, ", "))
 }
 
-func (c *content) describeElement(name string) string {
+func (c *content) describeElement(name string, other *content) string {
 	switch e := c.elements[name]; {
 	case !e.exists:
 		return "no " + quoted(name)
 	case c.kind == event.TypeHash:
-		return quoted(name) + " = " + quoted(e.value) + until(int64(e.score))
+		return quoted(name) + " = " + excerpt(e.value, other.elements[name].value) + until(int64(e.score))
 	case c.kind == event.TypeZSet:
-		return quoted(name) + " = " + strconv.FormatFloat(e.score, 'f', -1, 64)
+		return quoted(name) + " = " + strconv.FormatFloat(e.score, 'g', 16, 64)
 	}
 	return quoted(name)
 }
@@ -98,10 +99,21 @@ func (c *content) decoded() rdb.Value {
 	return v
 }
 
+// excerpt quotes a value. If it begins like the other one for long, it starts shortly before their difference.
+func excerpt(s, other string) string {
+	same := 0
+	for same < min(len(s), len(other)) && s[same] == other[same] {
+		same++
+	}
+	if same < shownCharacters*3/4 || s == other {
+		return quoted(s)
+	}
+	return "…" + quoted(s[same-shownCharacters/4:])
+}
+
 func quoted(s string) string {
-	const most = 128
-	if utf8.RuneCountInString(s) > most {
-		return fmt.Sprintf("%.*q… of %d bytes", most, s, len(s))
+	if utf8.RuneCountInString(s) > shownCharacters {
+		return fmt.Sprintf("%.*q…", shownCharacters, s)
 	}
 	return strconv.Quote(s)
 }

@@ -153,6 +153,8 @@ func decide(t *timeline, present *content, now int64) (future *content, left str
 		return present, ""
 	case !t.is.equal(present):
 		left = "it changed while the plan was made"
+	case r.kept != "":
+		left = "a later " + r.kept + " built on the damage"
 	case lapsed && r.written:
 		left = "its earlier expiry has passed, but a client has written it since"
 	}

@@ -15,6 +15,8 @@ type repair struct {
 	// builtOn has such commands for single elements. A write that doesn't read the register ends that.
 	built   string
 	builtOn map[string]string
+	// kept is a good command that wrote the whole key with some of its damage, perhaps on purpose; or "".
+	kept string
 	// written is set by any good change of the value.
 	written bool
 }
@@ -77,12 +79,12 @@ func (r *repair) replace(is *content, c *change) (healed bool) {
 	case c.by(copying) && is.exists() && is.kind == old.kind:
 		r.followCopy(&old, is)
 		healed = r.dependent() == "" && is.equal(&r.want)
-		r.built = cmp.Or(r.built, c.Command)
+		r.kept = c.Command
 	case keptExpiry && c.by(documenting):
 		r.takeValue(is)
 	case keptExpiry && c.by(keeping) && is.expireAt != 0: // KEEPTTL, or the client has named the same time
 		r.takeValue(is)
-		r.built = c.Command
+		r.kept = c.Command
 	default:
 		healed = true
 	}
@@ -100,7 +102,7 @@ func (r *repair) followCopy(old, is *content) {
 		}
 		return
 	}
-	if r.want.kind, r.built = is.kind, ""; r.want.body == old.body {
+	if r.want.kind = is.kind; r.want.body == old.body {
 		r.want.body = is.body
 	}
 	for _, name := range differing(old, is) {
