@@ -31,6 +31,7 @@ func TestEditedPlanAndLaterWrite(t *testing.T) {
 }
 
 func TestPassword(t *testing.T) {
+	t.Setenv(direct.PasswordEnv, "") // --password sets it for the whole process
 	withSite(t, 1, func(s *site) {
 		window := s.window("set k bad")
 		s.cluster.SetPassword(s.T, "secret")
