@@ -68,7 +68,8 @@ func measureUndo(ctx context.Context, o *Options) (_ Samples, err error) {
 		return nil, err
 	}
 	file := filepath.Join(dir, "undo.txt")
-	err = r.repair(ctx, slices.Concat([]string{"undo", "--table", "users", "--backup", dir, "--plan", file}, cluster, window))
+	undo := []string{"undo", "--table", "users", "--backup", dir, "--plan", file}
+	err = r.repair(ctx, slices.Concat(undo, cluster, window))
 	if err == nil {
 		err = r.repair(ctx, []string{"apply", "--no-confirm", file})
 	}

@@ -133,7 +133,8 @@ func newModel(s *site, seed uint64) *model {
 	m.bad = []string{"del", "pexpireat", "flushdb", "delprefix", "getset"}
 	for _, kind := range slices.Sorted(maps.Keys(writes)) {
 		for i, table := range []string{"in", "in", "in", "in", "in", "in", "in", "out"} {
-			k := &modelKey{database: i % 2, table: table, kind: kind, name: fmt.Sprint(table, ":", kind, i), now: registers{}}
+			k := &modelKey{database: i % 2, table: table, kind: kind, now: registers{}}
+			k.name = fmt.Sprint(table, ":", kind, i)
 			k.forget()
 			m.keys = append(m.keys, k)
 		}

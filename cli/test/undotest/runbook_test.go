@@ -10,7 +10,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
-// varying matches the times, positions and digests in an output, and the spaces between columns.
+// varying matches the times and positions in an output, and the spaces between columns.
 var varying = regexp.MustCompile(`(\s|\d{4}-\d\d-\d\dT[\d:.]+Z|\d+-\d+(\.\d+)?)+`)
 
 // TestRunbook runs the page's commands in order, and looks for each line of output that the page shows.
@@ -34,7 +34,8 @@ func TestRunbook(t *testing.T) {
 				out = s.typed(strings.TrimSpace(command))
 			} else if strings.HasPrefix(line, "    ") {
 				want := regexp.QuoteMeta(strings.TrimSpace(varying.ReplaceAllString(line, " ")))
-				if !regexp.MustCompile(strings.ReplaceAll(want, "…", ".*")).MatchString(varying.ReplaceAllString(out, " ")) {
+				pattern := regexp.MustCompile(strings.ReplaceAll(want, "…", ".*"))
+				if !pattern.MatchString(varying.ReplaceAllString(out, " ")) {
 					s.Errorf("the page shows\n%sbut the output is\n%s", line, out)
 				}
 			}

@@ -33,8 +33,8 @@ Exit codes and error codes:
    3  compacted      the log or the archive lacks changes that are needed
    4  not-found      no such row, namespace or partition
    5  unavailable    no node answered in time; try again
-   5  incomplete     diff, loss or undo ended early, diff skipped keys, or status skipped a cluster or topic; the message \
-                     says why
+   5  incomplete     diff, loss or undo ended early, diff skipped keys, or status skipped a cluster or topic; \
+                     the message says why
    6  conflict       it was changed concurrently, a chosen key was left, or another run is in progress
    7  missing        failover opened the survivor, which is known to lack data`
 

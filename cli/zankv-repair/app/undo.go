@@ -20,8 +20,8 @@ import (
 	"github.com/zankv/zankv/conflict"
 )
 
-const undoDescription = `Writes a plan that takes back the changes in a window that pass the filters, and keeps all other
-writes. It changes nothing in the cluster: read the plan, edit it if you like, and give it to apply.
+const undoDescription = `Writes a plan that takes back the changes in a window that pass the filters, and keeps all
+other writes. It changes nothing in the cluster: read the plan, edit it if you like, and give it to apply.
 
 Strings, fields, members, scores and expiries get their earlier values, unless a client has written them since. If a
 later write built on the damage, as INCR and RPUSH do, the plan leaves the key and shows both sides.
@@ -54,7 +54,8 @@ func undoCommand() *cli.Command {
 			&cli.StringFlag{Name: "backup", Usage: "`DIR` or s3:// URI of the backups, or the manifest of one"},
 			&cli.StringFlag{Name: "archive", DefaultText: "as in the backup", Usage: "`URI` of the backup's archive"},
 			program.DatabasesFlag(),
-			&cli.StringFlag{Name: "partition", Value: "all", Usage: "only these partitions: `NUMBERS`, separated by commas"},
+			&cli.StringFlag{Name: "partition", Value: "all",
+				Usage: "only these partitions: `NUMBERS`, separated by commas"},
 			&cli.StringSliceFlag{Name: "command",
 				Usage: "only changes by these commands: `NAMES`, separated by commas; may be repeated"},
 		}, program.FilterFlags(), []cli.Flag{passwordFlag(), jsonFlag(), timeoutFlag(0)}),

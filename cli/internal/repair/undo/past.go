@@ -54,7 +54,8 @@ func (p *past) changes(ctx context.Context, visit visitor) error {
 		err := p.readLog(ctx, n, starts[n], visit)
 		if e, ok := errors.AsType[*feed.Error](err); ok && p.base != nil && e.Kind == feed.Compacted {
 			return failure.New(failure.Compacted, "name a complete archive with --archive, or leave out --backup",
-				"partition %d has a gap: the log begins after %s, and the backup and its archive end earlier", n, e.Oldest)
+				"partition %d has a gap: the log begins after %s, and the backup and its archive end earlier",
+				n, e.Oldest)
 		}
 		if err != nil {
 			return err

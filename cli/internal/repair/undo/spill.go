@@ -129,7 +129,8 @@ func (w *sweep) add(c *change) error {
 			return err
 		}
 		w.key, w.partition, w.reached = newTimeline(c.Key, w.truncated[c.Partition]), c.Partition, 0
-		w.ranges[c.Partition] = slices.DeleteFunc(w.ranges[c.Partition], func(r *change) bool { return !r.Concerns(c.Key) })
+		ended := func(r *change) bool { return !r.Concerns(c.Key) }
+		w.ranges[c.Partition] = slices.DeleteFunc(w.ranges[c.Partition], ended)
 	}
 	w.applyRanges(c.Order)
 	w.key.apply(c)

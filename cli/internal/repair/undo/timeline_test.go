@@ -9,7 +9,8 @@ import (
 // A key that outgrows the bound isn't kept in memory. It is left, until a client replaces it.
 func TestTooLarge(t *testing.T) {
 	key := newTimeline([]byte("k"), false)
-	push := &event.Mutation{Op: event.OpRPush, Type: event.TypeList, Elements: []event.Element{{Value: make([]byte, 8<<20)}}}
+	push := &event.Mutation{Op: event.OpRPush, Type: event.TypeList}
+	push.Elements = []event.Element{{Value: make([]byte, 8<<20)}}
 	for range 12 {
 		key.apply(&change{Mutation: push})
 	}
