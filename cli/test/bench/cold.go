@@ -38,23 +38,21 @@ func (s *coldStore) fillUsual(ctx context.Context) error {
 		s.fill(ctx, s.o.coldMix(coldField, setRecord), s.o.coldMix(coldString, setString)))
 }
 
+// coldLoad is a row of a comparison on the slow disk.
+type coldLoad struct {
+	name, what string
+	mix        keyload.Mix
+	aim        float64
+}
+
+func (o *Options) ycsb(readsPerUpdate int) keyload.Mix {
+	m := o.coldMix(coldField, append(slices.Repeat([]string{getRecord}, readsPerUpdate), setField)...)
+	m.Zipfian = true
+	return m
+}
+
 func coldComparison(o *Options) Section {
-	ours, theirs := newColdNode(o, "cold"), newColdKvrocks(o)
-	s := Section{
-		Name: coldName, About: "one node against Kvrocks, caches of a twentieth of the data, 1 ms a read, 50 clients",
-		Systems: []System{ours, theirs},
-		Prepare: func(ctx context.Context) error { return errors.Join(ours.fillUsual(ctx), theirs.fillUsual(ctx)) },
-	}
-	ycsb := func(readsPerUpdate int) keyload.Mix {
-		m := o.coldMix(coldField, append(slices.Repeat([]string{getRecord}, readsPerUpdate), setField)...)
-		m.Zipfian = true
-		return m
-	}
-	for _, l := range []struct {
-		name, what string
-		mix        keyload.Mix
-		aim        float64
-	}{
+	s := compareCold(newColdNode(o, "cold"), newColdKvrocks(o, "kvrocks-cold"), []coldLoad{
 		{"get", "GET", o.coldMix(0, getString), 2},
 		{"mget", "MGET of 100, 1 client", by(1, 1, o.coldMix(0, "MGET"+strings.Repeat(" s:{r}", 100))), 8},
 		{"pipeline", "GET, 1 client, pipeline 100", by(1, 100, o.coldMix(0, getString)), 8},
@@ -64,16 +62,26 @@ func coldComparison(o *Options) Section {
 		{"record", "HSET of a record", o.coldMix(coldField, setRecord), 1},
 		{"multi", "MULTI with HSET and EXPIRE", o.coldMix(coldField, "MULTI;"+setField+";EXPIRE u:{k} 999999;EXEC"), 5},
 		{"script", "script with HGET and HSET", o.coldMix(coldField, "EVALSHA "+updateScript.Hash()+" 1 u:{k} {v}"), 5},
-		{"ycsb-a", "YCSB A: half reads", ycsb(1), 0},
-		{"ycsb-b", "YCSB B: 95 % reads", ycsb(19), 0},
-	} {
+		{"ycsb-a", "YCSB A: half reads", o.ycsb(1), 0},
+		{"ycsb-b", "YCSB B: 95 % reads", o.ycsb(19), 0},
+	})
+	s.Name, s.About = coldName, "one node against Kvrocks, caches of a twentieth of the data, 1 ms a read, 50 clients"
+	s.Rows = append(s.Rows, Row{What: "SET / our GET", Of: "cold.set.rps", Over: "cold.get.rps", AtLeast: 0.6})
+	return s
+}
+
+func compareCold(ours, theirs *coldStore, loads []coldLoad) Section {
+	s := Section{
+		Systems: []System{ours, theirs},
+		Prepare: func(ctx context.Context) error { return errors.Join(ours.fillUsual(ctx), theirs.fillUsual(ctx)) },
+	}
+	for _, l := range loads {
 		of, over := ours.load(l.name, l.mix), theirs.load(l.name, l.mix)
 		s.addOnce(over, of)
 		s.Rows = append(s.Rows,
 			Row{What: l.what + ", /s", Of: of.Name + ".rps", Over: over.Name + ".rps", AtLeast: l.aim},
 			Row{What: "  disk reads for each", Of: of.Name + ".reads", Over: over.Name + ".reads"})
 	}
-	s.Rows = append(s.Rows, Row{What: "SET / our GET", Of: "cold.set.rps", Over: "cold.get.rps", AtLeast: 0.6})
 	return s
 }
 

@@ -39,8 +39,8 @@ func newColdNode(o *Options, name string) *coldStore {
 	return s
 }
 
-func newColdKvrocks(o *Options) *coldStore {
-	s := &coldStore{o: o, name: "kvrocks-cold"}
+func newColdKvrocks(o *Options, name string) *coldStore {
+	s := &coldStore{o: o, name: name}
 	settings := []string{"--rocksdb.block_cache_size", strconv.Itoa(coldCacheMiB)}
 	s.largeServer = &kvrocksServer{o: o, settings: settings, wrap: s.wrapper}
 	return s

@@ -32,8 +32,7 @@ func durableSections(o *Options) []Section {
 			return rested(ctx, slices.Concat(primary.pids(), leader.pids(), alone.pids())...)
 		},
 	}
-	set := operation{"SET", 1, []string{"SET", "key:" + randomInt, value}}
-	get := operation{"GET", 1, []string{"GET", "key:" + randomInt}}
+	set, get := durableSet, durableGet
 	basic.compare("3 replicas, at the leader", set, leader, primary, aims{1.2, 1.1}, aims{1.1, 1.3})
 	basic.compare("through a node that doesn't lead", set, follower, primary, aims{0.9, 0.9}, aims{})
 	basic.compare("1 replica", set, alone, single, aims{0.8, 0.6}, aims{})
@@ -65,6 +64,11 @@ type operation struct {
 	fewer int
 	words []string
 }
+
+var (
+	durableSet = operation{"SET", 1, []string{"SET", "key:" + randomInt, value}}
+	durableGet = operation{"GET", 1, []string{"GET", "key:" + randomInt}}
+)
 
 // aims has a ratio for each of durablePipelines; 0 for none.
 type aims [2]float64

@@ -39,13 +39,8 @@ func largeSections(o *Options) []Section {
 		usual.compareLarge(data.name+": SET, it doesn't", largeSet, ours, theirs, aims{data.unsynced, data.unsynced})
 		usual.compareSizes(data.name, ours, theirs, 0.6)
 
-		const leastMiB = 64 // our row cache takes at least 32
-		cacheMiB := max(data.Keys*data.ValueBytes/10>>20, leastMiB)
-		ours = store("tenth", &raftGroup{o: o, nodes: 1, configure: func(_ int, c *config.Config) {
-			c.RowCacheBytes, c.RocksDB.BlockCache = int64(cacheMiB)<<20/2, int64(cacheMiB)<<20/2
-		}})
-		theirs = store("kvrocks-tenth",
-			&kvrocksServer{o: o, settings: []string{"--rocksdb.block_cache_size", strconv.Itoa(cacheMiB)}})
+		node, kvrocks := tenthCached(o, data.Data)
+		ours, theirs = store("tenth", node), store("kvrocks-tenth", kvrocks)
 		equalStores = append(equalStores, ours, theirs)
 		equal.compareLarge(data.name+": GET", largeGet, ours, theirs, aims{1, 1})
 		equal.compareLarge(data.name+": SET, cold page cache", largeColdSet, ours, theirs, aims{})
@@ -54,6 +49,16 @@ func largeSections(o *Options) []Section {
 	usual.addLarge(usualStores)
 	equal.addLarge(equalStores)
 	return []Section{usual, equal, sustainedSection(o)}
+}
+
+// tenthCached returns both servers with caches of a tenth of the data.
+func tenthCached(o *Options, data keyload.Data) (node, kvrocks largeServer) {
+	const leastMiB = 64 // our row cache takes at least 32
+	cacheMiB := max(data.Keys*data.ValueBytes/10>>20, leastMiB)
+	node = &raftGroup{o: o, nodes: 1, configure: func(_ int, c *config.Config) {
+		c.RowCacheBytes, c.RocksDB.BlockCache = int64(cacheMiB)<<20/2, int64(cacheMiB)<<20/2
+	}}
+	return node, &kvrocksServer{o: o, settings: []string{"--rocksdb.block_cache_size", strconv.Itoa(cacheMiB)}}
 }
 
 // sustainedSection writes for long enough that compactions must keep up: a minute with the default --each.

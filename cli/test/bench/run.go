@@ -73,8 +73,8 @@ func Run(ctx context.Context, o Options) (rep Report, err error) {
 			sections = slices.DeleteFunc(sections, func(s Section) bool { return slices.Contains(names, s.Name) })
 		}
 	}
-	leaveOut("Valkey", o.Valkey == "", durableName, durableTypesName, farLinkName, growthName)
-	leaveOut("Kvrocks", o.Kvrocks == "", largeName, largeMemoryName, sustainedName, coldName)
+	leaveOut("Valkey", o.Valkey == "", durableName, durableTypesName, farLinkName, growthName, headlineName)
+	leaveOut("Kvrocks", o.Kvrocks == "", largeName, largeMemoryName, sustainedName, coldName, headlineName)
 	leaveOut("root or /dev/net/tun", processes.CheckLine() != nil,
 		farSwitchName, farRepairName, farLinkName, farWaysName, farToolsName)
 	systems := systemsOf(sections)

@@ -128,6 +128,7 @@ func allSections(o *Options) []Section {
 		statsSection(o, one),
 		followerSection(o),
 		securitySection(o),
+		headlineSection(o),
 	}, slices.Concat(durableSections(o), largeSections(o), coldSections(o))...)
 }
 
