@@ -143,8 +143,8 @@ func serve(c *cli.Context) (err error) {
 	return placedriver.New(placedriver.Options{
 		ClusterID: conf.ClusterID, Self: self, Meta: store, Drivers: store.Drivers(), Listener: listener, Allow: allow, Logger: log, LogLevel: level,
 		Audit:         changes,
-		OperatorToken: token,
-		LearnerRole:   conf.LearnerRole, Balance: conf.AutoBalance, Window: window, Grace: time.Duration(conf.ReplaceAfterSeconds) * time.Second,
+		OperatorToken: token, DistrustLoopback: !conf.TrustLoopback,
+		LearnerRole: conf.LearnerRole, Balance: conf.AutoBalance, Window: window, Grace: time.Duration(conf.ReplaceAfterSeconds) * time.Second,
 		TLS: keys, TLSMode: conf.FirstMode, SampleEvery: placedriver.UsualSampling, Doctor: doctor.ForConsole{},
 	}).Run(c.Context)
 }

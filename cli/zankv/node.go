@@ -160,7 +160,8 @@ func runNode(c *cli.Context) (err error) {
 		},
 		Limits: conf.LimitsWithin(shared.Parts), MaxScanJobs: conf.MaxScanJob, DiskReserveBytes: conf.DiskReserveBytes, SyncerOnly: conf.SyncerWriteOnly, StartClosed: conf.StartClosed || c.Bool("start-closed"),
 		Replication: conf.Replication(), ClockOffset: offset, OperatorToken: token,
-		Allow: allow, HandOver: time.Duration(conf.StopSeconds) * time.Second / 2, LeaderReturn: time.Duration(conf.LeaderReturnSeconds) * time.Second,
+		DistrustLoopback: conf.DistrustsLoopback(),
+		Allow:            allow, HandOver: time.Duration(conf.StopSeconds) * time.Second / 2, LeaderReturn: time.Duration(conf.LeaderReturnSeconds) * time.Second,
 		Snapshots: datanode.Snapshots{KiBPerSecond: conf.RsyncLimit, RsyncModule: conf.Module(), RsyncPort: conf.DataRsyncPort},
 		Scrub: scrub.Settings{
 			Off: conf.ScrubSeconds == 0, Period: time.Duration(conf.ScrubSeconds) * time.Second,

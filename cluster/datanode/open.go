@@ -85,7 +85,7 @@ func (n *Node) openAuth() (err error) {
 	n.auth, err = auth.Open(auth.Options{
 		Meta: n.known, Table: n.table, Logger: o.Logger, Audit: n.audit, Registry: o.Changefeeds.Registry,
 		ClusterID: o.ClusterID, DataDir: o.DataDir, Advertise: o.Advertise,
-		OperatorToken: o.OperatorToken, Allow: o.Allow,
+		OperatorToken: o.OperatorToken, Allow: o.Allow, DistrustLoopback: o.DistrustLoopback,
 	})
 	return err
 }

@@ -106,6 +106,8 @@ type Options struct {
 	// Allow lists the networks whose clients need no password, besides this machine and the cluster's
 	// nodes. With nil the data folder decides: everybody, if an earlier version made it, else nobody.
 	Allow []netip.Prefix
+	// DistrustLoopback treats this machine's addresses like any others.
+	DistrustLoopback bool
 	// OperatorToken makes a caller the operator. If it isn't "", addresses don't.
 	OperatorToken string
 	// AuditFile is the audit log (audit.log in DataDir).

@@ -34,6 +34,8 @@ type Options struct {
 	// Allow are the networks from which the API takes changes, besides this machine and the cluster's
 	// processes. Everybody may ask, except for the names of tables.
 	Allow []netip.Prefix
+	// DistrustLoopback treats this machine's addresses like any others.
+	DistrustLoopback bool
 	// OperatorToken makes a caller the operator. If it isn't "", addresses don't. The driver shows it to
 	// data nodes, which don't know its address.
 	OperatorToken string
@@ -102,7 +104,8 @@ func New(opts Options) *Driver {
 	d.rules = access.New(access.Options{
 		Mode:    func() secure.Mode { return d.tlsModes().Nodes },
 		Cluster: opts.ClusterID, Hosts: d.hosts, Allow: opts.Allow, Log: opts.Logger.Warn,
-		Token: opts.OperatorToken, Audit: opts.Audit, Passwords: func() []string { return opts.Meta.View().Passwords() },
+		DistrustLoopback: opts.DistrustLoopback,
+		Token:            opts.OperatorToken, Audit: opts.Audit, Passwords: func() []string { return opts.Meta.View().Passwords() },
 	})
 	d.console = d.newConsole()
 	d.survey.init(d.client, opts.Meta, opts.Interval)

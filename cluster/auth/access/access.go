@@ -43,6 +43,8 @@ type Options struct {
 	Hosts func() []string
 	// Allow are the networks in the configuration's "allow".
 	Allow []netip.Prefix
+	// DistrustLoopback treats this machine's addresses like any others: only Hosts and Allow give them rights.
+	DistrustLoopback bool
 	// Unguarded lets every address do what releases without "allow" let it do.
 	Unguarded bool
 	// Token is the operator's token, or "".

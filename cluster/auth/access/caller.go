@@ -69,7 +69,7 @@ func (r *Rules) OfConn(from, to net.Addr) Caller {
 func (r *Rules) byAddress(ip, own netip.Addr) Caller {
 	var c Caller
 	switch {
-	case ip.IsLoopback() || ip.IsValid() && ip == own:
+	case !r.opts.DistrustLoopback && (ip.IsLoopback() || ip.IsValid() && ip == own):
 		c = Caller{Who: "this machine", Rights: allRights}
 	case slices.ContainsFunc(r.opts.Hosts(), func(host string) bool { return r.names.isOf(host, ip) }):
 		c = Caller{Who: "address of the cluster", Rights: allRights}

@@ -19,6 +19,8 @@ type AccessConfig struct {
 	// Allow lists the addresses and networks whose clients need no password, besides this machine and the
 	// cluster's nodes. "all" stands for everywhere, "none" for nowhere else.
 	Allow Addresses `json:"allow,omitempty"`
+	// TrustLoopback gives connections over loopback the rights of the cluster's nodes (default true).
+	TrustLoopback *bool `json:"trust_loopback,omitempty"`
 	// OperatorTokenFile has the operator's token on its first line.
 	OperatorTokenFile string `json:"operator_token_file,omitempty"`
 	// AuditLogFile is the audit log (default: audit.log in the data directory).
@@ -80,6 +82,9 @@ func (b Bind) validate() (errs []error) {
 	}
 	return errs
 }
+
+// DistrustsLoopback reports whether TrustLoopback is turned off.
+func (c *AccessConfig) DistrustsLoopback() bool { return c.TrustLoopback != nil && !*c.TrustLoopback }
 
 // Allowed returns the networks of Allow. It is nil if the configuration doesn't say who is allowed.
 func (c *AccessConfig) Allowed() ([]netip.Prefix, error) {

@@ -36,6 +36,8 @@ type Config struct {
 	// Allow lists the addresses and networks that may change the cluster, besides this machine and the
 	// cluster's processes, as in a data node's configuration.
 	Allow config.Addresses `json:"allow,omitempty"`
+	// TrustLoopback is as in a data node's configuration (default true).
+	TrustLoopback bool `json:"trust_loopback"`
 	// OperatorTokenFile has the operator's token on its first line, the same as the data nodes have.
 	OperatorTokenFile string `json:"operator_token_file,omitempty"`
 	// AuditLogFile is the audit log (default: standard error).
@@ -62,7 +64,10 @@ type Config struct {
 
 // Default returns a configuration with every default. Required keys are empty.
 func Default() *Config {
-	return &Config{HTTPAddress: "0.0.0.0:18001", BalanceInterval: config.Addresses{"2", "4"}, ReplaceAfterSeconds: 960}
+	return &Config{
+		HTTPAddress: "0.0.0.0:18001", BalanceInterval: config.Addresses{"2", "4"}, ReplaceAfterSeconds: 960,
+		TrustLoopback: true,
+	}
 }
 
 // Load reads a configuration file. It doesn't check it, because options may complete it.

@@ -29,6 +29,7 @@ type Options struct {
 	// datanode.Options describes the rest.
 	ClusterID, DataDir, Advertise, OperatorToken string
 	Allow                                        []netip.Prefix
+	DistrustLoopback                             bool
 }
 
 // Guard decides who may use the node's routes, gRPC methods and namespaces.
@@ -54,7 +55,7 @@ func Open(o Options) (*Guard, error) {
 	g.Rules = access.New(access.Options{
 		Mode:    func() secure.Mode { return o.Meta.TLSModes().Nodes },
 		Cluster: o.ClusterID, Hosts: g.hosts, Allow: o.Allow, Unguarded: unguarded, Log: o.Logger.Warn,
-		Token: o.OperatorToken, Passwords: g.passwords, Audit: o.Audit,
+		Token: o.OperatorToken, Passwords: g.passwords, Audit: o.Audit, DistrustLoopback: o.DistrustLoopback,
 	})
 	return g, nil
 }
