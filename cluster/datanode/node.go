@@ -92,7 +92,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 	n, started := &Node{opts: opts, table: replicas.NewTable(), fatal: make(chan error, 1)}, time.Now()
 	for _, open := range []func() error{
 		func() error { return n.openDataDir(ctx) },
-		n.openMetadata, n.openGate, n.openAuth, n.openRaft, n.openStreams, n.openFrontEnd, n.openReplicas,
+		n.openMetadata, n.openAuth, n.openGate, n.openRaft, n.openStreams, n.openFrontEnd, n.openReplicas,
 	} {
 		if err := open(); err != nil {
 			return nil, errors.Join(err, n.Close())

@@ -84,7 +84,7 @@ func (n *Node) openAuth() (err error) {
 	o := &n.opts
 	n.auth, err = auth.Open(auth.Options{
 		Meta: n.known, Table: n.table, Logger: o.Logger, Audit: n.audit, Registry: o.Changefeeds.Registry,
-		ClusterID: o.ClusterID, DataDir: o.DataDir, Advertise: o.Advertise,
+		ClusterID: o.ClusterID, DataDir: o.DataDir, Advertise: o.Advertise, Resolver: o.Resolver,
 		OperatorToken: o.OperatorToken, Allow: o.Allow, DistrustLoopback: o.DistrustLoopback,
 	})
 	return err
@@ -241,7 +241,7 @@ func (n *Node) wireMonitor(started time.Time) {
 	n.health = monitor.NewHealth(monitor.HealthOptions{
 		Self: n.self, Meta: n.known, Table: n.table, Log: n.log, Raft: n.raft, Space: n.space, Latency: n.latency,
 		Front: n.front, Gate: n.gate, Keeper: n.keeper, Scrubs: n.admin.Scrubs, Clocks: n.clocks, Feeds: n.knownFeeds,
-		EngineReads: o.engineReads,
+		EngineReads: o.engineReads, Auth: n.auth,
 	})
 	n.stats = monitor.Stats{
 		Self: n.self, ClusterID: o.ClusterID, Started: started, Now: o.clock(), Meta: n.known, Table: n.table,

@@ -12,6 +12,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/event/limits"
+	"github.com/zankv/zankv/cluster/auth/hostnames"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
@@ -125,6 +126,8 @@ type Options struct {
 	// Dial connects to the nodes of this cluster and of others; nil means TCP. Sinks and rsync make
 	// their own connections.
 	Dial direct.Dial
+	// Resolver looks up the host names of the cluster's nodes; nil means the system's.
+	Resolver hostnames.Resolver
 	// TLS holds the certificate and the authorities; nil means clear text only. TLSMode holds for clients
 	// and nodes while metadata has no modes, and a new cluster stores it; "" means secure.Accept.
 	TLS     *secure.Keys

@@ -64,7 +64,7 @@ func (n *Node) loops() []func(context.Context) error {
 	return append(loops,
 		n.known.Run, n.known.Correct, n.known.CorrectTLS,
 		func(ctx context.Context) error { return n.known.Announcer.Run(ctx, n.known, n.opts.Logger) },
-		n.gate.Run, n.auth.Rules.Watch,
+		n.gate.Run, n.auth.Names.Run, n.auth.WarnOfLoopback,
 		n.space.Run, n.latency.Probe, n.logKeeper.Run, n.reclaimer.ReclaimStores,
 		n.feeds.RunChangefeeds, n.feeds.KeepChildFeeds, n.roles.Inherit, n.roles.Switches.Run,
 		n.clusters.Run, n.primary.Run, n.growth.Run,

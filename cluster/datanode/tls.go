@@ -12,7 +12,8 @@ import (
 func (n *Node) openGate() (err error) {
 	o := &n.opts
 	n.gate, err = secure.NewGate(secure.GateOptions{
-		Keys: o.TLS, Cluster: o.ClusterID, Host: o.Advertise, Modes: n.known.TLSModes, Dial: o.Dial, Logger: o.Logger,
+		Keys: o.TLS, Cluster: o.ClusterID, Host: o.Advertise, Modes: n.known.TLSModes, Logger: o.Logger,
+		Dial: n.auth.Names.Dial(o.Dial),
 	})
 	if err != nil {
 		return err

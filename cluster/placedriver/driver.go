@@ -18,6 +18,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/auth/access"
 	"github.com/zankv/zankv/cluster/auth/audit"
+	"github.com/zankv/zankv/cluster/auth/hostnames"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/placement"
 	"github.com/zankv/zankv/cluster/placedriver/console"
@@ -74,6 +75,7 @@ type Driver struct {
 	client  *client
 	console *console.Console
 	rules   *access.Rules
+	names   *hostnames.Book
 	gate    *secure.Gate
 	unfit   error                        // why the certificate, or the lack of one, keeps the driver from running
 	modes   atomic.Pointer[secure.Modes] // the newest that the store has shown
@@ -96,6 +98,7 @@ func New(opts Options) *Driver {
 		opts.Limits = placement.DefaultLimits()
 	}
 	d := &Driver{opts: opts}
+	d.names = hostnames.New(d.hosts, nil)
 	d.openGate()
 	d.client = &client{http: direct.HTTP(2, d.opts.Dial)}
 	if opts.OperatorToken != "" {
@@ -103,7 +106,7 @@ func New(opts Options) *Driver {
 	}
 	d.rules = access.New(access.Options{
 		Mode:    func() secure.Mode { return d.tlsModes().Nodes },
-		Cluster: opts.ClusterID, Hosts: d.hosts, Allow: opts.Allow, Log: opts.Logger.Warn,
+		Cluster: opts.ClusterID, IsHost: d.names.Has, Allow: opts.Allow, Log: opts.Logger.Warn,
 		DistrustLoopback: opts.DistrustLoopback,
 		Token:            opts.OperatorToken, Audit: opts.Audit, Passwords: func() []string { return opts.Meta.View().Passwords() },
 	})
@@ -124,7 +127,8 @@ func (d *Driver) Run(ctx context.Context) error {
 	server := &http.Server{Handler: d.routes(), ReadHeaderTimeout: 10 * time.Second}
 	server.Handler = d.gate.Labeled(server.Handler)
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return d.rules.Watch(ctx) })
+	d.rules.WarnOfLoopback()
+	group.Go(func() error { return d.names.Run(ctx) })
 	group.Go(func() error { return d.gate.Run(ctx) })
 	group.Go(func() error { return d.console.Run(ctx) })
 	group.Go(func() error {
@@ -146,12 +150,12 @@ func (d *Driver) Run(ctx context.Context) error {
 }
 
 // hosts returns the addresses under which the cluster's processes registered.
-func (d *Driver) hosts() (all []string) {
+func (d *Driver) hosts() (all []hostnames.Host) {
 	for _, node := range d.opts.Meta.View().Nodes {
-		all = append(all, node.BroadcastAddr)
+		all = append(all, hostnames.Host{Name: node.BroadcastAddr, Live: node.Live})
 	}
 	for _, other := range d.opts.Drivers.View().Drivers {
-		all = append(all, other.BroadcastAddr)
+		all = append(all, hostnames.Host{Name: other.BroadcastAddr, Live: true})
 	}
 	return all
 }

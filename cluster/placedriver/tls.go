@@ -23,7 +23,8 @@ func (d *Driver) openGate() {
 	o := &d.opts
 	d.modes.Store(new(secure.Modes))
 	d.gate, d.unfit = secure.NewGate(secure.GateOptions{
-		Keys: o.TLS, Cluster: o.ClusterID, Host: o.Self.BroadcastAddr, Modes: d.tlsModes, Dial: o.Dial, Logger: o.Logger,
+		Keys: o.TLS, Cluster: o.ClusterID, Host: o.Self.BroadcastAddr, Modes: d.tlsModes, Logger: o.Logger,
+		Dial: d.names.Dial(o.Dial),
 	})
 	o.Listener, o.Dial = d.gate.Listen(o.Listener, secure.HTTP), d.gate.Dial()
 }

@@ -59,6 +59,15 @@ groups:
           summary: "A process can't use its TLS files, says {{ $labels.instance }}"
           action: "It continues with the earlier ones, but wouldn't start again. placedriver ctl tls says what is wrong."
 
+      - alert: ZanKVNamesUnresolved
+        expr: zankv_health_finding{code="names-unresolved"} > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The host names of nodes don't resolve, says {{ $labels.instance }}"
+          action: "Repair DNS. The processes use the last addresses that they know, so restart or move none until then."
+
       - alert: ZanKVMetadataStale
         expr: max by (partition) (zankv_health_finding{code="stale-metadata"}) > 0
         for: 1m

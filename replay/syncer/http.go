@@ -38,7 +38,7 @@ func (s *Syncer) Handler() http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), s)
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
-	rules := access.New(access.Options{Hosts: func() []string { return nil }, Log: s.log.Warn})
+	rules := access.New(access.Options{Log: s.log.Warn})
 	return rules.HTTP("", httpRules, mux)
 }
 

@@ -5,9 +5,6 @@
 // namespace's password or an allowed address as well (namespace.go), or an ACL user with rights to all its
 // keys (users.go).
 //
-// The cluster's processes are known by the hosts under which they registered. A host may be a name.
-// Names are never looked up while a connection waits: Watch does that.
-//
 // Invariants, which cli/test/roles tries:
 //
 //  1. A request without a rule is refused.
@@ -16,18 +13,13 @@
 package access
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/secure"
-	"github.com/zankv/zankv/cdc/base/wait"
-	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/auth/password"
 )
@@ -39,11 +31,11 @@ var Everywhere = []netip.Prefix{netip.PrefixFrom(netip.IPv4Unspecified(), 0), ne
 type Options struct {
 	// Cluster is the id of the process's cluster.
 	Cluster string
-	// Hosts returns the addresses or names of the cluster's processes.
-	Hosts func() []string
+	// IsHost reports whether an address belongs to one of the cluster's processes. It may be nil.
+	IsHost func(netip.Addr) bool
 	// Allow are the networks in the configuration's "allow".
 	Allow []netip.Prefix
-	// DistrustLoopback treats this machine's addresses like any others: only Hosts and Allow give them rights.
+	// DistrustLoopback treats this machine's addresses like any others: only IsHost and Allow give them rights.
 	DistrustLoopback bool
 	// Unguarded lets every address do what releases without "allow" let it do.
 	Unguarded bool
@@ -64,14 +56,13 @@ type Rules struct {
 	// Throttle stands before every check of a password or token, on all ports of the process.
 	Throttle *password.Throttle
 
-	opts  Options
-	said  atomic.Int64 // when a refusal was last logged, in ns since 1970
-	names names
+	opts Options
+	said atomic.Int64 // when a refusal was last logged, in ns since 1970
 }
 
 // New returns the rules of one process.
 func New(opts Options) *Rules {
-	return &Rules{Throttle: password.NewThrottle(opts.Log), opts: opts, names: names{wake: make(chan struct{}, 1)}}
+	return &Rules{Throttle: password.NewThrottle(opts.Log), opts: opts}
 }
 
 // ipOf returns a connection's address without its port, or the zero Addr if it isn't TCP.
@@ -87,7 +78,11 @@ func (r *Rules) Refusal(c Caller) string {
 	if c.Has(OpenNamespaces) {
 		return ""
 	}
-	why := "without a password this node lets in only its own machine and its cluster; " + addToAllow(c)
+	admitted := "its own machine and its cluster"
+	if r.opts.DistrustLoopback {
+		admitted = "its cluster"
+	}
+	why := "without a password this node lets in only " + admitted + "; " + addToAllow(c)
 	r.logRefusal(c, why)
 	return why
 }
@@ -108,61 +103,13 @@ func (r *Rules) logRefusal(c Caller, why string) {
 	}
 }
 
-// names knows the addresses of the processes that registered under a host name.
-type names struct {
-	sync.Mutex
-	known map[string][]netip.Addr
-	wake  chan struct{} // an address wasn't found
-}
-
-// isOf reports whether a host, which may be a name, has an address. For names it never waits. If it
-// finds nothing, the names are looked up again, so that the next attempt succeeds.
-func (m *names) isOf(host string, ip netip.Addr) bool {
-	if at, err := netip.ParseAddr(host); err == nil {
-		return at.Unmap() == ip
+// WarnOfLoopback logs a warning if the process has a token or passwords, and trusts loopback. It reports
+// whether it has done so.
+func (r *Rules) WarnOfLoopback() bool {
+	if r.opts.DistrustLoopback || r.opts.Token == "" && len(r.opts.Passwords()) == 0 {
+		return false
 	}
-	m.Lock()
-	defer m.Unlock()
-	if slices.Contains(m.known[host], ip) {
-		return true
-	}
-	wakeup.Send(m.wake)
-	return false
-}
-
-// namePause is the shortest time between two lookups of names.
-const namePause = time.Second
-
-// Watch looks the names of the cluster's processes up when an unknown address connects, until ctx
-// ends. Then it returns nil.
-func (r *Rules) Watch(ctx context.Context) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-r.names.wake:
-		}
-		r.lookUp(ctx)
-		if wait.For(ctx, namePause) != nil {
-			return nil
-		}
-	}
-}
-
-func (r *Rules) lookUp(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	known := map[string][]netip.Addr{}
-	for _, host := range r.opts.Hosts() {
-		if _, err := netip.ParseAddr(host); err == nil || host == "" || known[host] != nil {
-			continue
-		}
-		ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // a name that isn't found has no addresses
-		for _, ip := range ips {
-			known[host] = append(known[host], ip.Unmap())
-		}
-	}
-	r.names.Lock()
-	r.names.known = known
-	r.names.Unlock()
+	r.opts.Log("connections over loopback are trusted like the cluster's nodes, and so are the clients of any proxy " +
+		`or sidecar on this machine: to end that, add "trust_loopback": false to the configuration`)
+	return true
 }

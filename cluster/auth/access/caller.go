@@ -71,7 +71,7 @@ func (r *Rules) byAddress(ip, own netip.Addr) Caller {
 	switch {
 	case !r.opts.DistrustLoopback && (ip.IsLoopback() || ip.IsValid() && ip == own):
 		c = Caller{Who: "this machine", Rights: allRights}
-	case slices.ContainsFunc(r.opts.Hosts(), func(host string) bool { return r.names.isOf(host, ip) }):
+	case r.opts.IsHost != nil && r.opts.IsHost(ip):
 		c = Caller{Who: "address of the cluster", Rights: allRights}
 	case r.opts.Unguarded:
 		c = Caller{Who: "allowed address", Rights: OpenNamespaces | Operate | AllNamespaces}

@@ -37,6 +37,8 @@ type Cluster struct {
 	EtcdAway string
 	// Deaf has the error of each node that didn't accept the driver's last Message.
 	Deaf map[uint64]error
+	// Unresolved lists the host names of live processes that the driver can't look up.
+	Unresolved []string
 	// Certificate is that of the driver at the address Driver, or nil.
 	Certificate *secure.Certificate
 	Driver      string
@@ -85,6 +87,7 @@ func (w *Watch) JudgeCluster(c *Cluster) *Report {
 			Action: "add the placement drivers' addresses to allow in the node's configuration"})
 	}
 	found = append(found, certificate(c.Certificate, c.Now, 0, "placement driver "+c.Driver)...)
+	found = append(found, unresolved(c.Unresolved, 0, "placement driver "+c.Driver)...)
 	r := w.judge(p, slices.Concat(found, membership(p), gaps(c.Answers)))
 	r.Ready = true
 	r.finish()

@@ -56,6 +56,7 @@ func conditions(p *Picture) (all []Finding) {
 	all = append(all, clientMemory(p)...)
 	all = append(all, diskReads(p)...)
 	all = append(all, certificate(p.Certificate, p.Now, p.Node, p.node(p.Node))...)
+	all = append(all, unresolved(p.Unresolved, p.Node, p.node(p.Node))...)
 	return append(all, p.Etcd.conditions()...)
 }
 

@@ -51,6 +51,8 @@ type Picture struct {
 	ReadLatency  time.Duration
 	// ClientsRefused is when a client last lacked memory.
 	ClientsRefused time.Time
+	// Unresolved lists the host names of live nodes that can't be looked up.
+	Unresolved []string
 	// Certificate is nil if the node has none.
 	Certificate *secure.Certificate
 }

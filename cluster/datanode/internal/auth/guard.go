@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"net"
@@ -14,6 +15,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cluster/auth/access"
 	"github.com/zankv/zankv/cluster/auth/audit"
+	"github.com/zankv/zankv/cluster/auth/hostnames"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
@@ -29,6 +31,7 @@ type Options struct {
 	// datanode.Options describes the rest.
 	ClusterID, DataDir, Advertise, OperatorToken string
 	Allow                                        []netip.Prefix
+	Resolver                                     hostnames.Resolver
 	DistrustLoopback                             bool
 }
 
@@ -36,11 +39,13 @@ type Options struct {
 type Guard struct {
 	o     Options
 	Rules *access.Rules
+	Names *hostnames.Book
 }
 
 // Open reads from the data folder what applies if the options don't say who is allowed.
 func Open(o Options) (*Guard, error) {
 	g := &Guard{o: o}
+	g.Names = hostnames.New(g.hosts, o.Resolver)
 	unguarded := false
 	if o.Allow == nil {
 		_, err := os.Stat(filepath.Join(o.DataDir, datadir.GuardedFile))
@@ -54,7 +59,7 @@ func Open(o Options) (*Guard, error) {
 	}
 	g.Rules = access.New(access.Options{
 		Mode:    func() secure.Mode { return o.Meta.TLSModes().Nodes },
-		Cluster: o.ClusterID, Hosts: g.hosts, Allow: o.Allow, Unguarded: unguarded, Log: o.Logger.Warn,
+		Cluster: o.ClusterID, IsHost: g.Names.Has, Allow: o.Allow, Unguarded: unguarded, Log: o.Logger.Warn,
 		Token: o.OperatorToken, Passwords: g.passwords, Audit: o.Audit, DistrustLoopback: o.DistrustLoopback,
 	})
 	return g, nil
@@ -66,14 +71,25 @@ func (g *Guard) HTTP(mux *http.ServeMux) http.Handler {
 }
 
 // hosts returns the addresses under which the cluster's nodes registered.
-func (g *Guard) hosts() (all []string) {
+func (g *Guard) hosts() []hostnames.Host {
+	all := []hostnames.Host{{Name: g.o.Advertise, Live: true}}
 	for _, node := range g.o.Meta.View().Nodes {
-		all = append(all, node.BroadcastAddr)
+		all = append(all, hostnames.Host{Name: node.BroadcastAddr, Live: node.Live})
 		if raft, _, _ := net.SplitHostPort(node.RaftAddr); raft != node.BroadcastAddr {
-			all = append(all, raft)
+			all = append(all, hostnames.Host{Name: raft, Live: node.Live})
 		}
 	}
 	return all
+}
+
+// WarnOfLoopback gives the warning of access.Rules once: at the start, or when the first password is set.
+// It returns nil when ctx ends.
+func (g *Guard) WarnOfLoopback(ctx context.Context) error {
+	warned := g.Rules.WarnOfLoopback()
+	for range g.o.Meta.Watch(ctx) {
+		warned = warned || g.Rules.WarnOfLoopback()
+	}
+	return nil
 }
 
 // guarded returns what the rules need to know of a namespace, which may not exist.

@@ -11,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/datanode/internal/admin"
+	"github.com/zankv/zankv/cluster/datanode/internal/auth"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/feedcache"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
@@ -55,6 +56,7 @@ type HealthOptions struct {
 	Latency *disk.Latency
 	Front   *resp.Server
 	Gate    *secure.Gate
+	Auth    *auth.Guard
 	Keeper  *lifecycle.Keeper
 	Scrubs  *admin.Scrubs
 	Clocks  *Clocks
@@ -242,6 +244,7 @@ func (m *Health) Look(ctx context.Context) *health.Picture {
 	p.Stalled = err != nil
 	m.lookAtReplicas(p, groups)
 	p.Clock, p.Certificate = m.o.Clocks.lookAtClock(), m.o.Gate.Certificate()
+	p.Unresolved = m.o.Auth.Names.Unresolved()
 	p.Damaged = m.o.Keeper.Rebuilds.Damaged(groups)
 	if d := m.driver.Load(); d != nil {
 		p.Driver = *d

@@ -28,7 +28,7 @@
 {{- end }}
 {{- end }}
 
-{{- $both := dict "cluster_id" $v.clusterId "allow" ($v.allow | default "none") }}
+{{- $both := dict "cluster_id" $v.clusterId "allow" ($v.allow | default "none") "trust_loopback" false }}
 {{- if $v.tls.secret }}
 {{- $both = merge $both (dict "tls_mode" "require" "tls_ca_file" "/etc/zankv/tls/ca.crt"
   "tls_cert_file" "/etc/zankv/tls/tls.crt" "tls_key_file" "/etc/zankv/tls/tls.key") }}
