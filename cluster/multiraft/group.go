@@ -29,10 +29,11 @@ type GroupConfig struct {
 	Machine              StateMachine
 	// Campaign makes the replica campaign at once. It is set for the preferred leader of a new
 	// group. A replica that has voted or followed before ignores it, unless it is alone, because it
-	// may have promised a leader not to campaign (lease.go).
+	// may have promised a leader not to campaign (lease.go). Clients may wait for a new group, so
+	// the campaign is repeated with each tick until a quorum has answered.
 	Campaign bool
 	// Start is Applied if the state machine is at the index where all replicas of the group begin, and that isn't
-	// the usual one. Clients wait for such a group, so Campaign is repeated until another replica has answered.
+	// the usual one.
 	Start uint64
 	// NeverVotes reports whether a replica only learns for ever. nil means that none does. What
 	// such a replica knows or lacks never matters to the others.

@@ -40,7 +40,7 @@ func (g *Group) takeTurn() {
 		g.turn = turn{}
 		return
 	}
-	if g.cfg.Campaign && g.cfg.Start != 0 && g.voteGrace == 0 && g.raft.BasicStatus().Term == g.cfg.AppliedTerm {
+	if g.cfg.Campaign && g.voteGrace == 0 && g.raft.BasicStatus().Term == g.cfg.AppliedTerm {
 		_ = g.raft.Campaign() // the others may not have had the group the last time
 	}
 	if g.turn.silence++; g.turn.taken || g.turn.silence <= g.node.opts.ElectionTicks {
