@@ -24,6 +24,8 @@ type Replica struct {
 	Port int64
 	// Partial says that the command was PSYNC, and not SYNC. StateOnly asks for no changes.
 	Partial, StateOnly bool
+	// NoKeys and NoLibraries leave those out of the state.
+	NoKeys, NoLibraries bool
 	// Announced is the setting replica-announce-ip. Version is sent only by Valkey, since 8.0.
 	Announced, Version string
 	// Server is the capability psync2, which tools lack. Channel is rdb-channel-repl, of Redis 8.
@@ -70,7 +72,16 @@ func replconf(c *conn, r *command.Reply, args [][]byte) {
 		case "capa":
 			replica.Server = replica.Server || value == "psync2"
 			replica.Channel = replica.Channel || value == "rdb-channel-repl"
-		case "ack", "fack", "getack", "rdb-filter-only":
+		case "rdb-filter-only":
+			wanted := strings.Fields(value)
+			for _, filter := range wanted {
+				if !strings.EqualFold(filter, "functions") {
+					r.Error("ERR Unsupported rdb-filter-only option: " + filter)
+					return
+				}
+			}
+			replica.NoKeys, replica.NoLibraries = true, len(wanted) == 0
+		case "ack", "fack", "getack":
 		default:
 			r.Error("ERR Unrecognized REPLCONF option: " + string(args[i]))
 			return

@@ -173,3 +173,22 @@ func TestRefused(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestFileOfFunctionsHasNoKeys(t *testing.T) {
+	t.Parallel()
+	ours, ctx, dir := pairtest.NewSide(t, "dc-a", 2).Client, t.Context(), t.TempDir()
+	const code = "#!lua name=l\nredis.register_function('f', function() return 7 end)"
+	host, port, err := net.SplitHostPort(ours.Options().Addr)
+	if err := errors.Join(err, ours.MSet(ctx, "a", 1, "b", 2).Err(), ours.FunctionLoad(ctx, code).Err()); err != nil {
+		t.Fatal(err)
+	}
+	_, err = processes.Output(ctx, "redis-cli", "-h", host, "-p", port, "--user", local.Namespace, "--pass", "none",
+		"--functions-rdb", filepath.Join(dir, "functions.rdb"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	loaded := restoretest.Redis(t, dir, "--dbfilename", "functions.rdb")
+	if n, err := loaded.FCall(ctx, "f", nil).Int(); n != 7 || loaded.DBSize(ctx).Val() != 0 {
+		t.Errorf("the function gives %d, %v; %v", n, err, loaded.DBSize(ctx))
+	}
+}

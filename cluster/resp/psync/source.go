@@ -98,6 +98,9 @@ func (s *Source) serve(ctx context.Context, to net.Conn, r resp.Replica) error {
 	if err != nil {
 		return err
 	}
+	if r.NoKeys && r.StateOnly { // only the first partitions have libraries
+		parts = slices.DeleteFunc(parts, func(p *part) bool { return p.partition != 0 })
+	}
 	file, err := os.CreateTemp(s.dir, ".copy-")
 	if err != nil {
 		return err
@@ -189,7 +192,7 @@ func (s *Source) sendState(ctx context.Context, l *link, parts []*part, file *os
 func (s *Source) save(ctx context.Context, l *link, parts []*part, file *os.File) (sent library.Set, err error) {
 	w := &writer{file: file, out: rdb.NewFile(file).For(l.server), server: l.server, room: s.room}
 	for _, p := range parts {
-		base, err := s.partition(ctx, p, w, !l.replica.StateOnly)
+		base, err := s.partition(ctx, p, w, &l.replica)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", p, err)
 		}
@@ -200,7 +203,9 @@ func (s *Source) save(ctx context.Context, l *link, parts []*part, file *os.File
 	return sent, w.out.Close()
 }
 
-func (s *Source) partition(ctx context.Context, p *part, w *writer, follow bool) (base feed.SnapshotBase, err error) {
+func (s *Source) partition(
+	ctx context.Context, p *part, w *writer, replica *resp.Replica,
+) (base feed.SnapshotBase, err error) {
 	least, err := s.end(ctx, p) // the state must have everything that was acknowledged before
 	if err != nil {
 		return base, err
@@ -213,7 +218,7 @@ func (s *Source) partition(ctx context.Context, p *part, w *writer, follow bool)
 		return base, err
 	}
 	defer in.Close()
-	if base = *in.Base(); follow {
+	if base = *in.Base(); !replica.StateOnly {
 		if err := s.subscribe(ctx, p, base.After()); err != nil {
 			return base, err
 		}
@@ -222,7 +227,10 @@ func (s *Source) partition(ctx context.Context, p *part, w *writer, follow bool)
 		s.logger.Warn("psync: the RDB file leaves out the definitions of indexes",
 			"namespace", p.namespace, "indexes", library.SetOf(base.Indexes).Names())
 	}
-	if err := w.database(p.database, base.Libraries); err != nil {
+	if replica.NoLibraries {
+		base.Libraries = nil
+	}
+	if err := w.database(p.database, base.Libraries); err != nil || replica.NoKeys {
 		return base, err
 	}
 	for {
