@@ -153,6 +153,7 @@ func runNode(c *cli.Context) (err error) {
 		Memory: shared.Parts, Guard: shared.Guard, Gauge: shared.Gauge, EngineMemory: shared.Rocks.Use,
 		EngineReads: shared.Rocks.ReadStats,
 		Tick:        time.Duration(conf.TickMS) * time.Millisecond, ElectionTicks: conf.ElectionTick,
+		MaxClients: conf.MaxClients, IdleTimeout: conf.IdleTimeout(), SlowCommands: conf.SlowCommands(),
 		LogDiskBytes: conf.WALMaxDiskBytes,
 		Retention: partition.Retention{
 			Age: meta.RetainFor(conf.WALRetainSeconds), Bytes: conf.WALRetainBytes,

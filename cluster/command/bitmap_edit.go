@@ -154,11 +154,16 @@ func (b *bitString) setField(offset int64, width int, value uint64) error {
 	return nil
 }
 
+// grown reports whether the string is new or has become longer.
+func (b *bitString) grown() bool { return !b.r.live || b.size > b.r.size() }
+
+func (b *bitString) changed() bool {
+	return b.grown() || slices.ContainsFunc(b.touched, func(s segment) bool { return s.changed })
+}
+
 // save emits the change, if any.
 func (b *bitString) save() error {
-	grown := !b.r.live || b.size > b.r.size()
-	changed := slices.ContainsFunc(b.touched, func(s segment) bool { return s.changed })
-	if !grown && !changed {
+	if !b.changed() {
 		return nil
 	}
 	if b.size <= event.SegmentBytes && (b.plain() || !b.r.live) {
@@ -168,7 +173,7 @@ func (b *bitString) save() error {
 		}
 		return err
 	}
-	if grown { // the mutation needs a segment to report the growth: take the one with the new end
+	if b.grown() { // the mutation needs a segment to report the growth: take the one with the new end
 		i, err := b.load((b.size - 1) / event.SegmentBytes)
 		if err != nil {
 			return err

@@ -56,7 +56,7 @@
 //  1. An error reply comes with no mutation.
 //  2. A command that changes nothing emits nothing. Writing the same content to a register again
 //     (INCRBY 0, APPEND of nothing, EXPIREAT of the same time) is no change. A whole-key write (SET
-//     of the same value) is a change.
+//     of the same value) is a change. Where Redis counts a write without a change, the command reports a touch.
 //  3. No command reads an expired value, except "stale.getexpired" and its like.
 //  4. Every mutation's Prev, Floor and Before are those of the row that the view showed just before
 //     it.

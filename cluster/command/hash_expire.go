@@ -46,7 +46,7 @@ func (c *Context) expireFields(unit, base int64) error {
 			c.Reply.Int(fieldExpiring)
 		}
 	}
-	c.emitChange(change.put)
+	change.emit()
 	return nil
 }
 
@@ -205,6 +205,6 @@ func runHPersist(c *Context) error {
 			c.Reply.Int(fieldExpiring)
 		}
 	}
-	c.emitChange(change.put)
+	change.emit()
 	return nil
 }

@@ -84,11 +84,21 @@ func dropField(m *event.Mutation, field []byte, e *Element) {
 // fieldChange changes the expiries of fields. A command may name a field several times, and then sees its own
 // changes.
 type fieldChange struct {
-	c    *Context
-	r    *row
-	when int64 // the new expiry, 0 for none
-	put  *event.Mutation
-	at   map[string]int // where a field is in put.Elements
+	c     *Context
+	r     *row
+	when  int64 // the new expiry, 0 for none
+	put   *event.Mutation
+	at    map[string]int // where a field is in put.Elements
+	timed bool           // a field was given the expiry, maybe the one that it had
+}
+
+// emit ends the change.
+func (f *fieldChange) emit() {
+	if f.timed {
+		f.c.emitFields(f.put, f.r, f.when)
+	} else {
+		f.c.emitChange(f.put)
+	}
 }
 
 // changeFields begins a change of the hash r at Args[1]. A time that has passed removes the fields.
@@ -112,7 +122,7 @@ func (f *fieldChange) read(field []byte) (e Element, found bool, err error) {
 
 // set gives a field the new expiry. e is what read returned. It reports whether the field was removed instead.
 func (f *fieldChange) set(field []byte, e *Element) (removed bool) {
-	removed = f.put.Op.Removes()
+	removed, f.timed = f.put.Op.Removes(), f.when != 0
 	if _, changed := f.at[string(field)]; changed || !removed && int64(e.Score) == f.when {
 		return removed
 	}

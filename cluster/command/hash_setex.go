@@ -106,7 +106,7 @@ func runHGetEx(c *Context) error {
 			change.set(field, &e)
 		}
 	}
-	c.emitChange(change.put)
+	change.emit()
 	return nil
 }
 
@@ -138,7 +138,9 @@ func runHSetEx(c *Context) error {
 	}
 	op := event.OpHSet
 	if o.timed && o.when <= c.expiredUntil() { // the fields are removed at once
-		op = event.OpHDel
+		if op = event.OpHDel; r.live {
+			c.touch(event.OpHSet, key, r)
+		}
 	}
 	m := c.change(op, key, r)
 	again := findRepeats(o.fields, 0, 2)
@@ -165,7 +167,7 @@ func runHSetEx(c *Context) error {
 		}
 	}
 	c.Reply.Int(1)
-	c.emitChange(m)
+	c.emitFields(m, r, o.when)
 	return nil
 }
 

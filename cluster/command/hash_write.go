@@ -60,7 +60,7 @@ func (c *Context) writeFields() (added int, ok bool, err error) {
 		}
 		added += fresh
 	}
-	c.emitChange(m)
+	c.emitFields(m, r, 0)
 	return added, true, nil
 }
 
@@ -266,6 +266,8 @@ func (c *Context) lookField() (r *row, e Element, found, ok bool, err error) {
 func (c *Context) emitNumber(r *row, e *Element, found bool) {
 	if !found || !bytes.Equal(e.Value, c.text) {
 		c.emitField(r, e, found, c.text)
+	} else {
+		c.touch(event.OpHSet, c.Args[1], r)
 	}
 }
 

@@ -71,7 +71,9 @@ func (c *Context) editJSON(e *jsonEdit) error {
 	default:
 		c.replyResults(results)
 	}
-	c.emitJSON(key, next, r, false)
+	if slices.ContainsFunc(results, func(one func(*Reply)) bool { return one != nil }) {
+		c.emitJSON(key, next, r, false)
+	}
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 // other clusters write at the same time. The expiry of a live key stays.
 func (c *Context) emitJSON(key, doc []byte, r *row, whole bool) {
 	if !whole && r.live && bytes.Equal(doc, r.Value) {
+		c.touch(event.OpValue, key, r)
 		return
 	}
 	op := event.OpValue
@@ -261,7 +262,9 @@ func runJSONDel(c *Context) error {
 			return nil
 		}
 		found = found.Outermost()
-		c.Reply.Int(int64(found.Len()))
+		if c.Reply.Int(int64(found.Len())); found.Len() == 0 {
+			return nil
+		}
 		c.emitJSON(key, found.Edit(nil, func(_ int, dst, _ []byte) []byte { return dst }), r, false)
 	}
 	return nil
@@ -304,7 +307,8 @@ func runJSONClear(c *Context) error {
 		cleared++
 		return append(dst, empty...)
 	})
-	c.Reply.Int(cleared)
-	c.emitJSON(key, next, r, false)
+	if c.Reply.Int(cleared); cleared > 0 {
+		c.emitJSON(key, next, r, false)
+	}
 	return nil
 }

@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/zankv/zankv/cdc/event/limits"
 )
@@ -24,6 +25,20 @@ type Limits struct {
 	Keys int
 	// Event is the largest size of a change that carries a whole key.
 	Event int
+	// Script is how long a script may run; 0 means DefaultScriptTime.
+	Script time.Duration
+}
+
+// DefaultScriptTime ends a script, because its partition evaluates nothing else meanwhile. Redis lets other clients
+// end a script after the same time.
+const DefaultScriptTime = 5 * time.Second
+
+// ScriptTime returns how long a script may run. l may be nil.
+func (l *Limits) ScriptTime() time.Duration {
+	if l == nil || l.Script == 0 {
+		return DefaultScriptTime
+	}
+	return l.Script
 }
 
 // DefaultLimits are the limits of a node that sets none.

@@ -34,6 +34,7 @@ func runLSet(c *Context) error {
 	}
 	c.Reply.OK()
 	if bytes.Equal(old, c.Args[3]) {
+		c.touch(event.OpLSet, l.key, l.row)
 		return nil
 	}
 	m := c.change(event.OpLSet, l.key, l.row)

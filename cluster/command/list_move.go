@@ -86,6 +86,8 @@ func (c *Context) rotate(l *list, from, to bool, place, item []byte) error {
 	}
 	c.Reply.Bulk(item)
 	if from == to || l.length() == 1 {
+		c.touch(popOp(from), l.key, l.row)
+		c.touch(pushOp(to), l.key, l.row)
 		return nil
 	}
 	c.emitPop(l, from, place)

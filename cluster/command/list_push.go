@@ -37,13 +37,16 @@ func (l *list) room(n int64) bool {
 	return l.last < math.MaxInt64-n && l.first > math.MinInt64+n
 }
 
+func pushOp(left bool) event.Op {
+	if left {
+		return event.OpLPush
+	}
+	return event.OpRPush
+}
+
 // push pushes items one after the other at one end of a list. The caller has checked room.
 func (c *Context) push(l *list, left bool, items ...[]byte) {
-	op := event.OpRPush
-	if left {
-		op = event.OpLPush
-	}
-	m := c.change(op, l.key, l.row)
+	m := c.change(pushOp(left), l.key, l.row)
 	c.fill(m, l, items)
 	c.emitChange(m)
 }

@@ -20,6 +20,9 @@ func runLTrim(c *Context) error {
 	if !l.live {
 		return nil
 	}
+	if n == l.length() {
+		c.touch(event.OpLPop, l.key, l.row)
+	}
 	return c.cut(&l, first, l.length()-first-n)
 }
 

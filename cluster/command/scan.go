@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"fmt"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/event/glob"
@@ -50,6 +51,11 @@ func ParseCursor(b []byte) (cursor uint64, problem string) {
 		cursor = -cursor
 	}
 	return cursor, ""
+}
+
+// UnknownCursor returns the error for a numeric cursor whose position is lost.
+func UnknownCursor(cursor uint64) string {
+	return fmt.Sprintf("ERR unknown cursor %d: it was dropped, or its node doesn't answer; begin again with 0", cursor)
 }
 
 // ParseScan parses the options of SCAN, which are the arguments after the cursor. The slices of the

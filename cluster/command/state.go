@@ -87,9 +87,10 @@ func (c *Context) emitSetKeepTTL(key, value []byte, r *row) {
 }
 
 // emitValue gives a string its whole new value, and creates the key if it is absent. An unchanged
-// value isn't emitted.
+// value is only a touch.
 func (c *Context) emitValue(key, value []byte, r *row) {
 	if r.live && bytes.Equal(value, r.Value) {
+		c.touch(event.OpValue, key, r)
 		return
 	}
 	m := c.mutation(event.OpValue, key, r, r.Version)
@@ -141,6 +142,9 @@ func (c *Context) emitExpired(key []byte, r *row) {
 // An unchanged expiry isn't emitted.
 func (c *Context) emitExpiry(key []byte, r *row, expireAt int64) {
 	if expireAt == r.ExpireAt {
+		if expireAt != 0 {
+			c.touch(event.OpExpireAt, key, r)
+		}
 		return
 	}
 	op := event.OpExpireAt

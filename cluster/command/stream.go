@@ -162,6 +162,9 @@ func (c *Context) emitStream(s *stream) {
 		c.elements = m.Elements[:0]
 	}
 	if len(m.Elements) == 0 && s.streamState == s.was {
+		if c.Spec.Name == "xsetid" || c.Spec.Name == "xgroup|setid" {
+			c.touch(event.OpXSet, s.key, s.row)
+		}
 		return
 	}
 	c.text = s.append(c.text[:0])

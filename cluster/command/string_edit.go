@@ -1,5 +1,7 @@
 package command
 
+import "github.com/zankv/zankv/cdc/event"
+
 // segmentedFrom is the length from which a string is stored as a bitmap when a small part of it is
 // written. So the log and the other replicas get the changed segments, not the whole string. GET
 // has to join the segments again, which takes about 0.5 µs for each.
@@ -55,6 +57,9 @@ func (c *Context) writePart(key []byte, r *row, offset int64, part []byte) error
 			return err
 		}
 		c.Reply.Int(size)
+		if !b.changed() {
+			c.touch(event.OpValue, key, r)
+		}
 		return b.save()
 	}
 	if ok, err := c.loadContent(key, r); !ok {

@@ -182,7 +182,10 @@ func (c *Context) zsetAdd(key []byte, r *row, flags zaddFlags, pairs []scored) (
 		}
 	}
 	if again {
-		m.Elements = changed(m.Elements)
+		if m.Elements = changed(m.Elements); len(m.Elements) == 0 {
+			c.touch(event.OpZAdd, key, r)
+			return result, nil
+		}
 	}
 	c.emitChange(m)
 	return result, nil

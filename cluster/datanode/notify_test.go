@@ -96,6 +96,7 @@ func TestNotificationsLikeRedis(t *testing.T) {
 	conformance.RunNotificationLines(t, conformance.DialListener(t, c.nodes[0].bound), conformance.DialListener(t, conformance.StartRedis(t)), []string{
 		`mset a 1 b 2`, `multi`, `set a 3`, `set a 4 ex 100`, `rename a c`, `rename b d`, `rpush l 1 2 3 4`, `lmove l m left right`, `lmove l m left right`, `ltrim l 1 0`, `del c d none`, `exec`,
 		`eval "redis.call('set', 'x', 1) redis.call('incr', 'x') redis.call('hset', 'h', 'f', 1) redis.call('hdel', 'h', 'f') return redis.call('sadd', 's', 1, 2)" 0`,
+		`multi`, `pfadd p a`, `incrby x 0`, `pfadd p b`, `set z 1`, `pfadd p b`, `pfadd p c`, `append z ""`, `exec`,
 		`sinterstore t s s`, `spop t 2`, `multi`, `set e 1`, `discard`, `eval "redis.call('set', 'y', 1) redis.call('nosuch')" 0`, `get y`,
 		`multi`, `xadd q 1 f v`, `xgroup create q g 0`, `xreadgroup group g c streams q >`, `xack q g 1`, `exec`, `flushall`, `set x 1 px 100000`, `getdel x`,
 	})

@@ -183,7 +183,8 @@ func (n *Node) openFrontEnd() (err error) {
 	}
 	n.front, err = resp.New(resp.Options{
 		NodeID: uint64(n.id), Version: o.Version, Logger: o.Logger, DialOptions: []grpc.DialOption{o.Dial.Option()},
-		MaxClients: may.redis, MostClients: may.redis, Limits: o.Limits, MaxScanJobs: o.MaxScanJobs,
+		MaxClients: min(cmp.Or(o.MaxClients, may.redis), may.redis), MostClients: may.redis,
+		IdleTimeout: o.IdleTimeout, Slow: o.SlowCommands, Limits: o.Limits, MaxScanJobs: o.MaxScanJobs,
 		MemoryBudget: o.Memory.Clients, SearchBytes: o.Memory.Searches,
 		Memory: o.Guard, MemoryBound: o.Memory.Limit.Bytes,
 		Backend: n.backend, SetNotify: n.backend.SetNotify, OpenLine: n.backend.OpenLine, Save: n.backend.Save,

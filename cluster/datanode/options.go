@@ -22,6 +22,7 @@ import (
 	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
+	"github.com/zankv/zankv/cluster/resp"
 	"github.com/zankv/zankv/wal"
 )
 
@@ -104,6 +105,10 @@ type Options struct {
 	NodesInProcess int
 	// MaxScanJobs bounds the scans of tables that run at the same time (10).
 	MaxScanJobs int
+	// MaxClients, IdleTimeout and SlowCommands are as in resp.Options. A lack of file descriptors lowers MaxClients.
+	MaxClients   int
+	IdleTimeout  time.Duration
+	SlowCommands *resp.SlowCommands
 	// Allow lists the networks whose clients need no password, besides this machine and the cluster's
 	// nodes. With nil the data folder decides: everybody, if an earlier version made it, else nobody.
 	Allow []netip.Prefix

@@ -7,6 +7,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/frontend"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
+	"github.com/zankv/zankv/cluster/resp"
 	"github.com/zankv/zankv/cluster/store"
 	"github.com/zankv/zankv/conflict"
 )
@@ -27,6 +28,7 @@ func (h replicaHost) ReplicaOptions(m *meta.Namespace, number int) partition.Opt
 		HomeRole: n.roles.HomeRole(m), HomeOrder: n.roles.HomeOrder(m),
 		Limits: &o.Limits, MaxEventBytes: o.Limits.Event, FlightBytes: int(o.Memory.Writes), DiskFull: n.space.Refusal,
 		Cache: n.cache, LargeWrites: n.large, ExpiryBudget: &n.expiry, BuildPace: &n.builds,
+		Cursors:  resp.ScriptCursors{Server: n.front, Namespace: id.Namespace},
 		Observer: front, ScriptHost: front, TopKeysOff: n.admin.Surveys.TopKeysOff(m.Name),
 		Compactor: admin.Compactor{Optimizer: n.admin.Optimizer, Partition: id.String()},
 		Fence:     n.primary.Fence(m),

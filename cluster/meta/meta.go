@@ -124,6 +124,8 @@ type Namespace struct {
 	// RefuseCrossSlot refuses transactions and blocking commands whose keys lie in several partitions.
 	// Otherwise they run, and each partition's share takes effect by itself.
 	RefuseCrossSlot bool `json:"RefuseCrossSlot,omitempty"`
+	// Standalone refuses the commands of Redis Cluster, except on cluster ports.
+	Standalone bool `json:"Standalone,omitempty"`
 	// SDKRouting lets ZanKV's SDK send each command to its partition's leader (see sdk.go).
 	SDKRouting bool `json:"SDKRouting,omitempty"`
 	// Password is the password for AUTH; "" means that none is needed. It is a hash, or clear text while

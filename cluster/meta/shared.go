@@ -17,11 +17,14 @@ import (
 
 // The names of shared settings. Those of users begin with SharedUser.
 const (
-	SharedUser     = "user:"
-	SharedPassword = "password"
+	SharedUser       = "user:"
+	SharedPassword   = "password"
+	SharedStandalone = "standalone"
 )
 
-var sharedOptions = []string{"notify_keyspace_events", "forward", "refuse_cross_slot", "conflict_policy"}
+var sharedOptions = []string{
+	"notify_keyspace_events", "forward", "refuse_cross_slot", "conflict_policy", SharedStandalone,
+}
 
 // keptDeletions is the number of deleted users whose times a namespace keeps.
 const keptDeletions = 1024

@@ -143,6 +143,8 @@ func (u *ImportUnit) needsEvent() bool {
 }
 
 func (e *importEvent) runUnit(u *ImportUnit) error {
+	e.eval.touches.begin(e.b) // for mergeSketch; the touches are dropped
+	defer e.eval.touches.end()
 	for _, args := range u.Commands {
 		spec, problem := e.resolve(args, len(u.Commands) == 1)
 		if problem == "" {

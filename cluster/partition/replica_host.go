@@ -19,7 +19,7 @@ type Observer interface {
 	Tracked() bool
 	// OnApplied gets each event that this replica has proposed, when it is applied and before its
 	// clients get their answers. So only one replica reports an event. Keys that had expired by told,
-	// in ms since 1970, were reported earlier (see expiry_kept.go).
+	// in ms since 1970, were reported earlier (see expiry_kept.go). Touches count as mutations here.
 	OnApplied(ev *event.Event, writers []command.Writer, told int64)
 	// Listened reports whether OnApplied wants those early reports of expired keys.
 	Listened() bool
@@ -38,6 +38,17 @@ type ScriptHost interface {
 	Subscribers(sharded bool, channel []byte) int64
 	// AnswerScript appends the reply to a command such as INFO.
 	AnswerScript(mode command.ScriptMode, spec *command.Spec, args [][]byte, reply *command.Reply)
+}
+
+// Cursors maps the numeric cursors of scripts to the texts with which a partition continues a scan. A cursor
+// belongs to its command and key. The methods borrow their arguments, and their results never change.
+type Cursors interface {
+	// Issue returns a new cursor for a text. It must not block.
+	Issue(command string, key, text []byte) uint64
+	// Lookup returns the text of one of this node's cursors. It must not block.
+	Lookup(command string, key []byte, id uint64) (text []byte, ok bool)
+	// Fetch is Lookup for any node's cursor. It waits a few seconds at most.
+	Fetch(command string, key []byte, id uint64) (text []byte, ok bool)
 }
 
 // Compactor reclaims the space of deleted rows. Its methods may keep their arguments, and must not block.

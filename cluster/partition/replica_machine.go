@@ -81,9 +81,8 @@ func (r *Replica) noteLeadership(l multiraft.Leadership) {
 func (r *Replica) stopServing() {
 	r.serving.Store(0)
 	r.dropOpen()
-	watched := r.evaluator.memo.absent.numbers // after a seal, the same term may serve again
 	r.evaluator.memo = newMemo()
-	r.evaluator.memo.absent.numbers = watched
+	r.evaluator.watched.forget()
 	r.lead.resign()
 }
 

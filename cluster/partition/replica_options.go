@@ -74,6 +74,7 @@ type Options struct {
 
 	Observer   Observer   // may be nil
 	ScriptHost ScriptHost // nil: scripts can't ask about the node, and their messages count no subscribers
+	Cursors    Cursors    // nil: scripts can't scan
 	Compactor  Compactor  // may be nil
 	// BuildPace is shared by the replicas of a node. It may be nil.
 	BuildPace *BuildPace

@@ -25,7 +25,7 @@ type scripts struct {
 	sent    int              // bytes of the messages that it has published
 	ran     time.Duration    // all scripts so far
 	page    command.Reply
-	cursors scriptCursors
+	cursors *laneCursors
 	tracer
 	scriptLog
 }
@@ -35,6 +35,8 @@ var (
 	errAlone = errors.New("partition: the script needs the partition for itself")
 	// errFull ends a script whose changes don't fit into an event.
 	errFull = errors.New("partition: the event is too large")
+	// errTouched ends a script with too many writes that change nothing.
+	errTouched = fmt.Errorf("ERR the script writes more than max_event_bytes: %w", script.ErrLimit)
 	// errPublished ends a script that publishes too much.
 	errPublished = fmt.Errorf("ERR the script publishes more than max_event_bytes: %w", script.ErrLimit)
 )
@@ -42,6 +44,7 @@ var (
 // begin prepares the evaluation of a request, which may be a repeated one.
 func (s *scripts) begin(l *lane, req *command.Request) {
 	s.req, s.sent, req.Published = req, 0, nil
+	s.cursors = &l.cursors
 	s.scriptLog = scriptLog{of: s.eval.wiring}
 	s.tracer, req.Scripting.Trace = tracer{of: &req.Scripting, used: &l.traced}, nil
 	if memo := &s.eval.memo; memo.changed != nil {
@@ -74,6 +77,7 @@ func (s *scripts) Eval(c *command.Context, byName bool, keys, args [][]byte) err
 func (s *scripts) revertible(reply *command.Reply, run func() error) error {
 	eval, b := s.eval, s.eval.proposer.open
 	before, flushed, published := len(b.ev.Mutations), b.flushed, len(s.req.Published)
+	touched := eval.touches.savepoint(b)
 	s.declare(eval.ctx.Spec, eval.ctx.Args)
 	began := eval.opts.Clock()
 	err := run()
@@ -81,6 +85,7 @@ func (s *scripts) revertible(reply *command.Reply, run func() error) error {
 	switch {
 	case errors.Is(err, script.ErrLimit):
 		eval.rollback(b, before)
+		eval.touches.revert(touched)
 		b.flushed, s.req.Published = flushed, s.req.Published[:published]
 		reply.Error(err.Error())
 	case !errors.Is(err, errFull):
@@ -136,6 +141,9 @@ func (s *scripts) Run(spec *command.Spec, args [][]byte, reply *command.Reply) e
 	}
 	if err == nil && b.Bytes > eval.opts.MaxEventBytes {
 		return errFull
+	}
+	if err == nil && eval.touches.bytes > eval.opts.MaxEventBytes {
+		return errTouched
 	}
 	return err
 }

@@ -2,21 +2,69 @@ package partition
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"strconv"
 
 	"github.com/zankv/zankv/cluster/command"
 )
 
-// scriptCursors maps the numeric cursors that scripts see to the texts with which a partition
-// continues a scan. For clients the front end does that.
-type scriptCursors struct {
-	texts map[uint64][]byte
-	last  uint64
+// A script may continue a scan that another node has begun, such as the previous leader. The request is then
+// reverted, and its lane waits while another goroutine fetches the cursor.
+
+// errForeignCursor ends an evaluation that needs laneCursors.wanted.
+var errForeignCursor = errors.New("partition: the script needs another node's cursor")
+
+// mostFetched bounds the cursors that are fetched for one request. Further ones count as lost.
+const mostFetched = 128
+
+// scriptCursor is a cursor as a script has given it.
+type scriptCursor struct {
+	command, key string
+	id           uint64
 }
 
-// keptCursors bounds the cursors of scripts.
-const keptCursors = 1000
+type cursorText struct {
+	text  []byte
+	found bool
+}
+
+// laneCursors keeps cursors between the evaluations of a lane's current request.
+type laneCursors struct {
+	known  map[scriptCursor]cursorText
+	wanted *scriptCursor // is being fetched
+}
+
+// resolve returns the text of a cursor, or errForeignCursor.
+func (lc *laneCursors) resolve(table Cursors, c scriptCursor) (at cursorText, err error) {
+	if c.id == 0 {
+		return cursorText{found: true}, nil
+	}
+	if at, ok := lc.known[c]; ok {
+		return at, nil
+	}
+	at.text, at.found = table.Lookup(c.command, []byte(c.key), c.id)
+	if lc.known == nil { // a long scan pushes its first cursor out of the table, and may have to run again
+		lc.known = map[scriptCursor]cursorText{c: at}
+	}
+	if at.found || len(lc.known) >= mostFetched {
+		return at, nil
+	}
+	lc.wanted = &c
+	return at, errForeignCursor
+}
+
+// fetchCursor gets the cursor that a lane waits for.
+func (ld *leader) fetchCursor(l *lane) {
+	c := *l.cursors.wanted
+	ld.tasks.Go(func() {
+		text, found := ld.opts.Cursors.Fetch(c.command, []byte(c.key), c.id)
+		ld.box.call(func() {
+			l.cursors.known[c], l.cursors.wanted = cursorText{text, found}, nil
+			ld.retry = true
+		})
+	})
+}
 
 // cursorArgument returns the index of a command's numeric cursor, or 0.
 func cursorArgument(spec *command.Spec) int {
@@ -32,16 +80,28 @@ func cursorArgument(spec *command.Spec) int {
 // scan runs a scan that continues from a numeric cursor and returns one.
 func (s *scripts) scan(spec *command.Spec, args [][]byte, at int, reply *command.Reply) error {
 	n, problem := command.ParseCursor(args[at])
-	text, known := s.cursors.texts[n]
-	if problem == "" && n != 0 && !known {
-		problem = fmt.Sprintf("ERR unknown cursor %d: it was dropped; begin again with 0", n)
+	table := s.eval.opts.Cursors
+	if table == nil {
+		problem = fmt.Sprintf(notInScript, spec.Name)
 	}
 	if problem != "" {
 		reply.Error(problem)
 		return nil
 	}
+	var key []byte
+	if spec.FirstKey > 0 {
+		key = args[spec.FirstKey]
+	}
+	from, err := s.cursors.resolve(table, scriptCursor{spec.Name, string(key), n})
+	if err != nil {
+		return err
+	}
+	if !from.found {
+		reply.Error(command.UnknownCursor(n))
+		return nil
+	}
 	args = append([][]byte(nil), args...)
-	args[at] = text
+	args[at] = from.text
 	s.page = command.Reply{Buf: s.page.Buf[:0], RESP3: reply.RESP3}
 	if err := s.eval.runPages(spec, args, &s.page, s.eval.proposer.open); err != nil {
 		return err
@@ -55,7 +115,7 @@ func (s *scripts) scan(spec *command.Spec, args [][]byte, at int, reply *command
 	next := uint64(0)
 	if size, err := strconv.Atoi(string(head[1:])); err == nil && size >= 0 {
 		if size > 0 || spec.Name == "scan" {
-			next = s.cursors.add(rest[:size])
+			next = table.Issue(spec.Name, key, rest[:size])
 		}
 		rest = rest[size+2:]
 	}
@@ -63,13 +123,4 @@ func (s *scripts) scan(spec *command.Spec, args [][]byte, at int, reply *command
 	reply.BulkString(strconv.FormatUint(next, 10))
 	reply.Raw(rest)
 	return nil
-}
-
-func (c *scriptCursors) add(text []byte) uint64 {
-	if c.texts == nil || len(c.texts) >= keptCursors {
-		c.texts = make(map[uint64][]byte)
-	}
-	c.last++
-	c.texts[c.last] = bytes.Clone(text)
-	return c.last
 }

@@ -33,6 +33,8 @@ type batch struct {
 	// transaction has removed all keys of the applied state.
 	whole, flushed bool
 	writers        []command.Writer // of those mutations whose client wants no word of them
+	touches        touchList        // of the requests that it answers
+	touchers       []command.Writer // like writers, for touches
 	opened         time.Time        // see withoutScripts
 	role           *store.Role      // set if the batch switches the role: gets the new one
 	setBack        *store.SetBack   // set if the batch repairs the time
@@ -48,14 +50,15 @@ type flightKey struct {
 	mutation int
 }
 
-// noteWriter notes the client of a request that has made the mutations from the n-th on.
-func (b *batch) noteWriter(req *command.Request, n int) {
+// appendWriters appends the client of a request once for each of its writes, if it wants no word of them.
+func appendWriters(dst []command.Writer, req *command.Request, writes []event.Mutation) []command.Writer {
 	if req.Client == 0 {
-		return
+		return dst
 	}
-	for i := n; i < len(b.ev.Mutations); i++ {
-		b.writers = append(b.writers, command.Writer{Key: b.ev.Mutations[i].Key, Client: req.Client})
+	for i := range writes {
+		dst = append(dst, command.Writer{Key: writes[i].Key, Client: req.Client})
 	}
+	return dst
 }
 
 // empty reports whether there is nothing to propose.

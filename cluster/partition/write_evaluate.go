@@ -219,6 +219,9 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 	waits := ctx.Block.Wanted && !l.overdue(req)
 	switch {
 	case l.loading():
+		if l.cursors.wanted != nil {
+			ld.fetchCursor(l)
+		}
 		req.Reply.Rewind(0)
 		l.postpone(req)
 		return
@@ -246,16 +249,19 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 	}
 	if emitted > 0 {
 		ld.proposer.nextGroup++
-		b.noteWriter(req, before)
+		b.writers = appendWriters(b.writers, req, b.ev.Mutations[before:])
 	}
 	if ctx.More != nil || waits { // a command waits only when its changes are applied
+		ld.evaluator.watched.note(b.ev.Mutations[before:], b.ev.Wall)
 		ld.runAgain(l, req, ctx.More)
 		return
 	}
 	if emitted > 0 || dirty || l.last == b && l.open > 1 {
 		b.answers = append(b.answers, answer{lane: l, req: req})
 		l.last = b
+		ld.evaluator.touchWithBatch(req, b)
 	} else {
+		ld.evaluator.touchNow(req, b.ev.Wall)
 		ld.answerRead(l, req)
 	}
 	ld.noteChanges(b, before)

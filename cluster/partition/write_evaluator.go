@@ -25,7 +25,8 @@ type evaluator struct {
 	wholeTx wholeTx
 	part    command.Reply // reply of one command of a transaction
 	scripts scripts
-	older   replayedWriteCounts
+	touches touches
+	watched watchedKeys
 	memo    memo
 	walks   walks
 	random  rand.PCG
@@ -34,7 +35,6 @@ type evaluator struct {
 
 // memo is what evaluations remember during one term. It is replaced as a whole when the term ends.
 type memo struct {
-	absent    absences
 	mutated   bool                      // this leader has evaluated a mutation
 	oldValues *bool                     // whether a consumer wants old values; nil if that has to be read
 	scripts   map[string]*script.Script // the scripts that ran lately, by SHA-1
@@ -55,6 +55,7 @@ func newEvaluator(p *proposer) *evaluator {
 	eval.whole.flightView = &eval.view
 	eval.wholeTx.batchTx, eval.wholeTx.view = &eval.tx, &eval.whole
 	eval.random.Seed(rand.Uint64(), rand.Uint64())
+	eval.watched.generation = watchedPerPartition(int(p.opts.Cut.Partitions))
 	eval.configure(&eval.ctx)
 	eval.ctx.Scripts, eval.ctx.Feed = &eval.scripts, groupFeed{eval}
 	return eval
@@ -82,16 +83,21 @@ func (eval *evaluator) closeOld() {
 	}
 }
 
-// evaluate runs the command of a request, or all commands of a transaction. After a miss, or an error that wraps
-// command.ErrMemory, the batch is as it was before.
+// evaluate runs the command of a request, or all commands of a transaction. After a miss, errForeignCursor or an
+// error that wraps command.ErrMemory, the batch is as it was before.
 func (eval *evaluator) evaluate(l *lane, req *command.Request, b *batch) (*command.Context, error) {
 	if req.Spec.Flags&command.OnFeed != 0 { // its changes can't be undone, and its reply has only ids
 		req.Reply.Account = nil
 	}
 	mutations, own, size, whole, flushed := len(b.ev.Mutations), len(b.ev.Own), b.Bytes, b.whole, b.flushed
 	resume, traced := l.resume, l.traced
+	eval.touches.begin(b)
 	c, err := eval.run(l, req, b)
+	eval.touches.end()
 	miss := eval.applier.store.Miss() // Emit can't return its own
+	if miss == nil && errors.Is(err, errForeignCursor) {
+		miss = err
+	}
 	if miss != nil {
 		err, l.resume, l.traced, req.Published, req.Scripting.Trace = miss, resume, traced, nil, nil
 	}
@@ -104,6 +110,7 @@ func (eval *evaluator) evaluate(l *lane, req *command.Request, b *batch) (*comma
 	if miss == nil && !errors.Is(err, errAlone) { // the request won't run again
 		eval.figures.countLookups(eval.lookups)
 		eval.scripts.writeLog()
+		l.cursors = laneCursors{}
 	}
 	return c, err
 }

@@ -18,7 +18,8 @@ type flights struct {
 	window       flightWindow
 	// keys has the newest change of each key, in these batches and in the open one.
 	keys       map[string]flightKey
-	barrier    bool // a barrier is among them
+	touched    map[string]*batch // the newest of them with a touch of each key
+	barrier    bool              // a barrier is among them
 	generation uint64
 	birth      *batch                  // brings the history's id, or ends a seal
 	groups     *batch                  // has the change of a consumer group of the feed
@@ -31,7 +32,7 @@ type flights struct {
 
 func newFlights(mostBytes int) flights {
 	return flights{
-		keys: make(map[string]flightKey), moves: make(map[string]consumerMove),
+		keys: make(map[string]flightKey), moves: make(map[string]consumerMove), touched: make(map[string]*batch),
 		window: flightWindow{size: firstWindow, most: mostBytes},
 	}
 }
@@ -100,6 +101,11 @@ func (f *flights) remove(b *batch) (movedConsumer bool) {
 		key := asString(b.ev.Mutations[i].Key)
 		if f.keys[key].batch == b {
 			delete(f.keys, key)
+		}
+	}
+	for i := range b.touches.writes {
+		if key := asString(b.touches.writes[i].Key); f.touched[key] == b {
+			delete(f.touched, key)
 		}
 	}
 	if f.page == b {

@@ -38,7 +38,8 @@ type lane struct {
 	reads *laneReads // nil until rows are loaded for it (preload_lane.go)
 	task  *task      // set if the lane's only request isn't a client's command
 
-	traced traced
+	traced  traced
+	cursors laneCursors
 	// arrived is when a client's lane was submitted. It is zero for a task.
 	arrived time.Time
 }

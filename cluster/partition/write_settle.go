@@ -43,7 +43,7 @@ func (r *Replica) settle(b *batch, outcome command.Outcome) {
 	if outcome == command.Answered && b.expired != nil {
 		r.expirer.pageApplied(b)
 	} else if outcome == command.Answered {
-		r.opts.Observer.OnApplied(&b.ev, b.writers, r.expirer.expired.told)
+		b.tellApplied(r.opts.Observer, r.expirer.expired.told)
 	}
 	r.replies.resolveAnswers(b, outcome)
 	r.proposer.recycle(b)

@@ -354,34 +354,6 @@ func TestWatchEndsWithTheTerm(t *testing.T) {
 	})
 }
 
-// The memory of absent keys is bounded. A forgotten key counts as changed.
-func TestAbsencesAreBounded(t *testing.T) {
-	var a absences
-	first := a.number([]byte("first"))
-	if a.number([]byte("first")) != first {
-		t.Error("another number without a change")
-	}
-	for i := range absentKeys {
-		a.number(fmt.Appendf(nil, "k%d", i))
-	}
-	if a.number([]byte("first")) != first {
-		t.Error("forgotten after one generation")
-	}
-	a.written([]byte("first"))
-	if a.number([]byte("first")) == first {
-		t.Error("the same number after a change")
-	}
-	for i := range 10 * absentKeys {
-		a.number(fmt.Appendf(nil, "%d%s", i, strings.Repeat("x", 1000)))
-		if n := len(a.young) + len(a.old); n > 2*absentKeys || a.bytes > absentBytes+2000 {
-			t.Fatalf("%d keys, %d bytes", n, a.bytes)
-		}
-	}
-	if last := a.numbers; a.number([]byte("k1")) != last+1 {
-		t.Error("a forgotten key has a number that was given out")
-	}
-}
-
 // Clients move amounts between accounts in transactions, while leaders change and nodes crash. The
 // sum stays the same, and readers never see another one.
 func TestTransactionsAreAtomic(t *testing.T) {

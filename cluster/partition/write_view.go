@@ -87,6 +87,9 @@ type batchTx struct {
 
 // Emit implements command.Tx.
 func (t *batchTx) Emit(m *event.Mutation) {
+	if t.mergeSketch(m) {
+		return
+	}
 	eval, b := t.eval, t.eval.proposer.open
 	e, n := eval.addMutation(b, m)
 	e.Group, e.Command = t.group, t.command
@@ -103,9 +106,6 @@ func (eval *evaluator) emitReplayed(m *event.Mutation, begins bool) {
 	e, _ := eval.addMutation(eval.proposer.open, m)
 	e.Group, e.Origin = eval.proposer.nextGroup-1, eval.flights.arena.copyOrigin(m.Origin)
 	eval.view.ends.noteEmitted(e)
-	if e.Op.OnElements() && !e.Whole && e.KeyVersion != e.Version {
-		eval.older.written(e.Key)
-	}
 }
 
 // addMutation copies a mutation into the open batch, which puts its key in flight.

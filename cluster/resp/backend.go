@@ -67,6 +67,8 @@ type Namespace struct {
 	Forward bool
 	// RefuseCrossSlot refuses transactions and blocking commands whose keys lie in several partitions.
 	RefuseCrossSlot bool
+	// Standalone refuses the commands of Redis Cluster, except on a cluster port.
+	Standalone bool
 	// SDKRouting means that the SDK sends a table scan to all leaders (see scan_sdk.go).
 	SDKRouting bool
 	// ReadQuorum makes every read ask a quorum. The executors do that; the front end only reports
@@ -136,6 +138,8 @@ type Backend interface {
 	Leader(ns *Namespace, partition int) (Node, bool)
 	// Replicas returns the nodes with a replica of a partition, the leader included.
 	Replicas(ns *Namespace, partition int) []Node
+	// Nodes returns all nodes of the cluster, without the ports of a namespace.
+	Nodes() []Node
 	// Info returns the lines of INFO that the front end can't produce itself: the sections
 	// "persistence", "replication", "keyspace", "raft" and "cdc", and additions to "server",
 	// "memory" and "stats". ns is nil on an unbound connection. "keyspace" counts the partitions

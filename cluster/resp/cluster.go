@@ -32,6 +32,9 @@ type shard struct {
 
 // topology describes the namespace as a Redis Cluster: one shard per leading node, ordered by slot.
 func topology(who *session) []*shard {
+	if who.ns == nil { // like any other database but 0, an unused one has no cluster port
+		return nil
+	}
 	var shards []*shard
 	byID := make(map[uint64]*shard)
 	for p := range who.ns.Partitions {

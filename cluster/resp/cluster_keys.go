@@ -64,6 +64,9 @@ func clusterGetKeys(rd *round, args [][]byte) (problem string) {
 // visitSlot visits the keys of a slot until visit returns false. The key is borrowed. It scans the
 // slot's whole partition. If that fails, it replies the error and ok is false.
 func (rd *round) visitSlot(slot int, visit func(key []byte) bool) (ok bool) {
+	if rd.session.ns == nil {
+		return true
+	}
 	spec, partition := command.Lookup([]byte("scan")), slotPartition(rd.session.ns, slot)
 	for next := []byte{}; next != nil; {
 		reply := rd.ask(partition, spec, [][]byte{[]byte("scan"), next, []byte("COUNT"), []byte("5000")})

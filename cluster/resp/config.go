@@ -50,6 +50,9 @@ func configGet(who *session, r *command.Reply, args [][]byte) {
 	if who.home != nil {
 		params[notifyEvents] = who.home.Notify.String()
 	}
+	if who.standalone() {
+		params["cluster-enabled"] = "no"
+	}
 	names := slices.Sorted(maps.Keys(params))
 	names = slices.DeleteFunc(names, func(name string) bool {
 		return !slices.ContainsFunc(args[2:], func(pattern []byte) bool {

@@ -114,6 +114,8 @@ func (c *conn) usesDatabase(spec *command.Spec, args [][]byte) bool {
 	switch {
 	case spec == command.Exec:
 		return c.tx.hasStandIn()
+	case spec.Name == "cluster|countkeysinslot", spec.Name == "cluster|getkeysinslot":
+		return true
 	case spec.Scope == command.ScopeConnection:
 		return c.router.keysOf(spec, args).n > 0 && spec.Flags&command.PubSub == 0
 	}

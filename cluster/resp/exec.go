@@ -195,7 +195,7 @@ func answerItems(c *conn, items []queuedCommand) {
 // answerItem writes the partitions' reply to one queued command.
 func answerItem(c *conn, it *queuedCommand) {
 	switch {
-	case it.scan != nil && it.scan.Of != 0:
+	case it.scan != nil && it.Spec.Flags&command.NumericScan != 0:
 		answerElements(&c.replies, it.scan, it.reply)
 	case it.scan != nil:
 		answerPage(&c.replies, it.scan, it.ns, it.reply)

@@ -335,7 +335,9 @@ func (n *fakeNode) Leader(ns *Namespace, partition int) (Node, bool) {
 	return n.cluster.nodes[id-1].node, true
 }
 
-func (n *fakeNode) Replicas(*Namespace, int) (all []Node) {
+func (n *fakeNode) Replicas(*Namespace, int) []Node { return n.Nodes() }
+
+func (n *fakeNode) Nodes() (all []Node) {
 	for _, other := range n.cluster.nodes {
 		all = append(all, other.node)
 	}

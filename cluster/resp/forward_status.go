@@ -35,7 +35,7 @@ func (s *Server) statuses(
 			TtlSamples: uint32((ttlSamples + len(asked) - 1) / len(asked)),
 		}
 		group.Go(func() {
-			replicas := s.statusAt(node, ns.Password, req).GetReplicas()
+			replicas := s.statusAt(node, ns.Password, req, statusPatience).GetReplicas()
 			mu.Lock()
 			defer mu.Unlock()
 			for _, number := range numbers {
@@ -50,7 +50,9 @@ func (s *Server) statuses(
 }
 
 // statusAt asks a node, which may be this one. It returns nil if the node doesn't answer.
-func (s *Server) statusAt(node Node, password string, req *forwardpb.StatusRequest) *forwardpb.Statuses {
+func (s *Server) statusAt(
+	node Node, password string, req *forwardpb.StatusRequest, patience time.Duration,
+) *forwardpb.Statuses {
 	if node.ID == s.opt.NodeID {
 		return s.status(req)
 	}
@@ -58,17 +60,17 @@ func (s *Server) statusAt(node Node, password string, req *forwardpb.StatusReque
 	if err != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(s.forwarder.ctx, statusPatience)
+	ctx, cancel := context.WithTimeout(s.forwarder.ctx, patience)
 	defer cancel()
 	ctx = metadata.AppendToOutgoingContext(ctx, direct.PasswordKey, password)
 	answer, err := forwardpb.NewForwardClient(p.conn).Status(ctx, req)
 	if err != nil {
-		s.opt.Logger.Debug("asking for the status of replicas failed", "node", node.ID, "error", err)
+		s.opt.Logger.Debug("asking for a node's status failed", "node", node.ID, "error", err)
 	}
 	return answer
 }
 
-// Status describes this node's replicas for another node.
+// Status describes this node's replicas, or a cursor, for another node.
 func (f *forwardService) Status(_ context.Context, req *forwardpb.StatusRequest) (*forwardpb.Statuses, error) {
 	return f.srv.status(req), nil
 }
@@ -92,5 +94,5 @@ func (s *Server) status(req *forwardpb.StatusRequest) *forwardpb.Statuses {
 		}
 		replicas[number] = r
 	}
-	return &forwardpb.Statuses{Replicas: replicas}
+	return &forwardpb.Statuses{Replicas: replicas, Cursor: askedCursor(s.cursors, req)}
 }

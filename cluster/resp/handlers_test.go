@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command"
@@ -146,4 +147,17 @@ func TestInfoAndClientList(t *testing.T) {
 			t.Errorf("CLIENT LIST: %q", got)
 		}
 	})
+}
+
+// Each parameter of CONFIG SET has a first value in Options, which the node takes from its file.
+func TestSettingsHaveALastingForm(t *testing.T) {
+	var s settings
+	s.init(&Options{MaxClients: 7, IdleTimeout: 7 * time.Second, Slow: &SlowCommands{7, 7, 7}})
+	values := map[string]string{}
+	s.add(values)
+	for name := range settable {
+		if values[name] != "7" {
+			t.Errorf("%s begins as %s, want 7", name, values[name])
+		}
+	}
 }

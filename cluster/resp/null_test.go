@@ -21,6 +21,7 @@ func (b nullBackend) Namespace(string) (*Namespace, bool) { return b.ns, true }
 func (b nullBackend) Namespaces() iter.Seq[*Namespace]    { return slices.Values([]*Namespace{b.ns}) }
 func (b nullBackend) Executor(*Namespace, int) Executor   { return b.exec }
 func (b nullBackend) Leader(*Namespace, int) (Node, bool) { return Node{ID: 1}, true }
+func (b nullBackend) Nodes() []Node                       { return nil }
 func (b nullBackend) Replicas(*Namespace, int) []Node     { return nil }
 func (b nullBackend) Info(*Namespace, string) []InfoField { return nil }
 

@@ -70,9 +70,11 @@ type Options struct {
 	// MostClients is the largest value that CONFIG SET takes for MaxClients (no bound). The process
 	// must have file descriptors for so many.
 	MostClients int
-	// IdleTimeout closes connections after this time without a command (5 minutes; negative:
-	// never).
+	// IdleTimeout closes connections after this time without a command (never). The listeners' TCP
+	// keepalive ends those of dead clients.
 	IdleTimeout time.Duration
+	// Slow says which commands are recorded as slow (DefaultSlowCommands).
+	Slow *SlowCommands
 	// OutputTimeout closes a connection if its client takes less than 256 KiB of a reply in this
 	// time, and sends less than that (30 seconds).
 	OutputTimeout time.Duration
@@ -93,16 +95,14 @@ type Options struct {
 	// RetryFor is how long a command is retried while its partition has no reachable leader (4
 	// seconds).
 	RetryFor time.Duration
-	// ForwardTimeout is how long the node waits for the answer to a forwarded command (10 seconds).
-	// Commands with much work get a multiple of it.
+	// ForwardTimeout is how long the node waits for the answer to a forwarded command (10 seconds, or twice
+	// the time of a script). Commands with much work get a multiple of it.
 	ForwardTimeout time.Duration
 	// DialOptions are used for connections to other nodes' gRPC ports. Without any, the connections
 	// are plain text.
 	DialOptions []grpc.DialOption
 	// OpenLine connects to a node whose Node.Lines is set. The line must break when ctx ends.
 	OpenLine func(ctx context.Context, node uint64) (Line, error)
-	// MaxCursors bounds the SCAN cursors that the node stores (65536).
-	MaxCursors int
 	// MaxScanJobs bounds the scans of tables that run at the same time on this node (10). More are
 	// refused.
 	MaxScanJobs int
@@ -157,13 +157,12 @@ type Options struct {
 
 func (o Options) withDefaults() Options {
 	o.MaxClients = cmp.Or(o.MaxClients, 10000)
-	o.IdleTimeout = cmp.Or(o.IdleTimeout, 5*time.Minute)
+	o.Slow = cmp.Or(o.Slow, &DefaultSlowCommands)
 	o.OutputTimeout = cmp.Or(o.OutputTimeout, 30*time.Second)
 	o.MemoryBudget = cmp.Or(o.MemoryBudget, 512<<20)
 	o.SearchBytes = cmp.Or(o.SearchBytes, 2*largeAnswers)
 	o.RetryFor = cmp.Or(o.RetryFor, 4*time.Second)
-	o.ForwardTimeout = cmp.Or(o.ForwardTimeout, 10*time.Second)
-	o.MaxCursors = cmp.Or(o.MaxCursors, 1<<16)
+	o.ForwardTimeout = cmp.Or(o.ForwardTimeout, max(10*time.Second, 2*o.Limits.ScriptTime()))
 	o.MaxScanJobs = cmp.Or(o.MaxScanJobs, 10)
 	o.Limits.SetDefaults()
 	o.MaxBulk = cmp.Or(o.MaxBulk, limits.Argument(o.Limits.Event))

@@ -77,14 +77,17 @@ func infoRole(who *session) []InfoField {
 	if !replica {
 		return []InfoField{{"role", "master"}}
 	}
-	link := "up"
-	if master.Host == unknownHost {
-		link = "down"
-	}
-	return []InfoField{
+	fields := []InfoField{
 		{"role", "slave"}, {"master_host", master.Host}, {"master_port", strconv.Itoa(master.port(who.kind))},
-		{"master_link_status", link},
 	}
+	if master.Host != unknownHost {
+		return append(fields, InfoField{"master_link_status", "up"}, InfoField{"master_last_io_seconds_ago", "0"},
+			InfoField{"master_sync_in_progress", "0"})
+	}
+	down := who.srv.outages.length(who.home.Name, who.srv.now())
+	return append(fields, InfoField{"master_link_status", "down"}, InfoField{"master_last_io_seconds_ago", "-1"},
+		InfoField{"master_sync_in_progress", "0"},
+		InfoField{"master_link_down_since_seconds", strconv.Itoa(int(down.Seconds()))})
 }
 
 // helloRole returns the role in HELLO's words.

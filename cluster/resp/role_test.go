@@ -3,7 +3,9 @@ package resp
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 )
@@ -44,4 +46,21 @@ func TestRoleFollowsWrites(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLinkDownSince(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		var lacks atomic.Bool
+		tune := func(o *Options) { o.LacksQuorum = func(string) bool { return lacks.Load() } }
+		c := newCluster(t, 1, tune, oneNamespace(1)).nodes[0].dial(NamespacePort)
+		for range 2 { // the second outage counts from its own beginning
+			lacks.Store(true)
+			time.Sleep(4 * time.Second)
+			if got := c.do("INFO", "replication"); !strings.Contains(got, "master_link_down_since_seconds:3\r") {
+				t.Errorf("without a quorum: %q", got)
+			}
+			lacks.Store(false)
+			time.Sleep(2 * time.Second)
+		}
+	})
 }

@@ -3,6 +3,7 @@ package resp
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -324,28 +325,25 @@ func TestSlotRanges(t *testing.T) {
 	}
 }
 
+// A SCAN continues on any node, except on a cluster port, where each node covers other partitions.
 func TestScanCursors(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
-		cl := newCluster(t, 3, func(o *Options) { o.MaxCursors = 2 }, oneNamespace(4))
+		cl := newCluster(t, 3, nil, oneNamespace(4))
 		c := cl.nodes[0].dial(NamespacePort)
 		for i := range 40 {
 			c.do("SET", fmt.Sprint("k", i), "v")
 		}
-		page := func(cursor string) string {
-			reply := c.do("SCAN", cursor, "COUNT", "5")
-			return strings.Split(reply, "\r\n")[2]
+		var keys []string
+		for turn, cursor := 0, "0"; turn == 0 || cursor != "0"; turn++ {
+			page := texts(cl.nodes[turn%3].dial(NamespacePort).do("SCAN", cursor, "COUNT", "3"))
+			cursor, keys = page[0], append(keys, page[1:]...)
 		}
-		first := page("0")
-		if first == "0" || page(first) == "0" {
-			t.Fatal("the scan ended early")
+		if slices.Sort(keys); len(keys) != 40 || len(slices.Compact(keys)) != 40 {
+			t.Errorf("found %q, want 40 keys", keys)
 		}
-		want := fmt.Sprintf("-ERR unknown cursor %s: it was dropped, or another node gave it; begin again with 0\r\n", first)
-		page("0")
-		page("0")
-		c.want(want, "SCAN", first)
-		cl.nodes[1].dial(NamespacePort).want(want, "SCAN", first)
-		if n := cl.nodes[0].srv.cursors.Len(); n != 2 {
-			t.Errorf("%d cursors are kept, want 2", n)
+		cursor := texts(cl.nodes[0].dial(ClusterPort).do("SCAN", "0", "COUNT", "1"))[0]
+		if got := cl.nodes[1].dial(ClusterPort).do("SCAN", cursor); !strings.HasPrefix(got, "-ERR unknown cursor") {
+			t.Errorf("on another node's cluster port: %q", got)
 		}
 	})
 }

@@ -2,7 +2,6 @@ package resp
 
 import (
 	"bytes"
-	"fmt"
 	mathrand "math/rand/v2"
 	"strconv"
 
@@ -38,29 +37,31 @@ func scanFrom(who *session, args [][]byte) (at *cursors.Cursor, problem string) 
 	if problem != "" {
 		return nil, problem
 	}
-	return resumed(who, id, &cursors.Cursor{})
+	if who.ns == nil {
+		return nil, noNamespace
+	}
+	var node []byte
+	if who.kind == ClusterPort { // the scan covers the partitions that this node leads, so no other can continue it
+		node = strconv.AppendUint(nil, who.srv.opt.NodeID, 10)
+	}
+	at, problem = resumed(who, id, "scan", node)
+	if problem == "" && at.Partitions != who.ns.Partitions { // after a growth it begins again: SCAN may repeat keys
+		*at = cursors.Cursor{Subject: at.Subject, Partitions: who.ns.Partitions}
+	}
+	return at, problem
 }
 
-// resumed returns a copy of the cursor with an id, or begin itself for id 0.
-func resumed(who *session, id uint64, begin *cursors.Cursor) (at *cursors.Cursor, problem string) {
-	begin.Owner, begin.Namespace, begin.Cluster = who.id, who.mu.bound, who.kind == ClusterPort
-	if who.ns != nil {
-		begin.Partitions = who.ns.Partitions
-	}
+// resumed returns a copy of a command's cursor with an id, or a new one for id 0.
+func resumed(who *session, id uint64, name string, key []byte) (at *cursors.Cursor, problem string) {
+	of := cursors.SubjectOf(who.mu.bound, name, key)
 	if id == 0 {
-		return begin, ""
+		return &cursors.Cursor{Subject: of}, ""
 	}
-	known := who.srv.cursors.Get(id)
-	if known == nil || known.Namespace != who.mu.bound || known.Cluster != begin.Cluster || known.Of != begin.Of || who.ns == nil || known.Partition >= who.ns.Partitions {
-		return nil, fmt.Sprintf("ERR unknown cursor %d: it was dropped, or another node gave it; begin again with 0", id)
+	known, ok := who.srv.findCursor(of, id)
+	if !ok {
+		return nil, command.UnknownCursor(id)
 	}
-	if known.Of == 0 && known.Partitions != begin.Partitions { // the namespace has grown, and SCAN may repeat keys
-		return begin, ""
-	}
-	at = new(cursors.Cursor)
-	*at = *known
-	at.ID, at.Owner = 0, who.id
-	return at, ""
+	return &known, ""
 }
 
 // answerPage sends a page of keys and stores the cursor for the next one.
@@ -78,7 +79,7 @@ func answerPage(q *replies, at *cursors.Cursor, ns *Namespace, reply []byte) {
 		answerScan(q, 0, keys)
 		return
 	}
-	answerScan(q, q.session.srv.cursors.Add(at), keys)
+	answerScan(q, q.session.srv.cursors.Add(q.session.id, *at), keys)
 }
 
 func answerScan(q *replies, next uint64, keys []byte) {

@@ -33,7 +33,7 @@ func elementsFrom(who *session, spec *command.Spec, args [][]byte) (at *cursors.
 	if problem != "" {
 		return nil, problem
 	}
-	return resumed(who, id, &cursors.Cursor{Of: who.srv.cursors.Of(spec, args[1])})
+	return resumed(who, id, spec.Name, args[1])
 }
 
 // withCursor replaces the number in a scan of elements by the text cursor.
@@ -51,6 +51,6 @@ func answerElements(q *replies, at *cursors.Cursor, reply []byte) {
 		answerScan(q, 0, found)
 	default:
 		at.From = bytes.Clone(next)
-		answerScan(q, q.session.srv.cursors.Add(at), found)
+		answerScan(q, q.session.srv.cursors.Add(q.session.id, *at), found)
 	}
 }

@@ -48,7 +48,7 @@ func TestNumericCursors(t *testing.T) {
 		}
 		cursor = texts(bound.do("HSCAN", "t:h", "0", "COUNT", "3"))[0]
 		unknown := func(cursor string) string {
-			return fmt.Sprintf("-ERR unknown cursor %s: it was dropped, or another node gave it; begin again with 0\r\n", cursor)
+			return fmt.Sprintf("-ERR unknown cursor %s: it was dropped, or its node doesn't answer; begin again with 0\r\n", cursor)
 		}
 		bound.want(unknown(cursor), "HSCAN", "t:other", cursor)
 		bound.want(unknown(cursor), "SCAN", cursor)
@@ -59,29 +59,5 @@ func TestNumericCursors(t *testing.T) {
 		bound.want("+QUEUED\r\n", "HSCAN", "t:h", cursor, "COUNT", "100")
 		bound.want("+QUEUED\r\n", "HSCAN", "t:h", "77")
 		bound.want("*2\r\n*2\r\n$1\r\n0\r\n"+page("defg")+unknown("77"), "EXEC")
-	})
-}
-
-// TestCursorsOfOneConnection checks that a connection that never finishes its scans loses only its
-// own cursors.
-func TestCursorsOfOneConnection(t *testing.T) {
-	testkit.Bubble(t, func(t *testing.T) {
-		cl := newCluster(t, 1, func(o *Options) { o.MaxCursors = 64 * 20 }, oneNamespace(1))
-		one, other := cl.nodes[0].dial(NamespacePort), cl.nodes[0].dial(NamespacePort)
-		one.want("+OK\r\n", "SET", "h", "abcdefg")
-		kept := texts(other.do("HSCAN", "h", "0", "COUNT", "3"))[0]
-		first := texts(one.do("HSCAN", "h", "0", "COUNT", "3"))[0]
-		for range 2000 {
-			one.do("HSCAN", "h", "0", "COUNT", "1")
-		}
-		if n := cl.nodes[0].srv.cursors.Len(); n != 21 {
-			t.Errorf("%d cursors are remembered, want 20 of one connection and 1 of the other", n)
-		}
-		if all := texts(other.do("HSCAN", "h", kept, "COUNT", "100")); all[0] != "0" {
-			t.Errorf("the other's scan: %q", all)
-		}
-		if reply := one.do("HSCAN", "h", first); !strings.HasPrefix(reply, "-ERR unknown cursor") {
-			t.Errorf("the first of too many: %q", reply)
-		}
 	})
 }

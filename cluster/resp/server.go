@@ -41,7 +41,7 @@ type Server struct {
 	budget    budget
 	lasting   atomic.Int64     // see keep
 	reserve   func(int64) bool // the method budget.reserve, bound once
-	cursors   cursors.Table
+	cursors   *cursors.Table
 	sent      sentScripts
 	loans     loans
 	saves     saves
@@ -59,6 +59,7 @@ type Server struct {
 	hooked    atomic.Uint32 // see hooks
 	rates     rates
 	peak      peak
+	outages   outages
 	news      leaderNotifier
 	channels  *pubsub.Broker
 	tracked   tracked
@@ -103,7 +104,7 @@ func New(opt Options) (*Server, error) {
 	s.settings.init(&opt)
 	s.applySettings()
 	s.paused.changed, s.holds.srv = make(chan struct{}), s
-	s.cursors.Init(opt.MaxCursors, s.tableBytes())
+	s.cursors = cursors.New(opt.NodeID, s.tableBytes())
 	s.tracked.most = s.tableBytes()
 	s.mu.conns = make(map[uint64]*conn)
 	s.mu.listeners = make(map[net.Listener]struct{})
@@ -252,6 +253,7 @@ func (s *Server) Run(ctx context.Context) error {
 			s.sweep(s.tick.Add(1))
 			s.rates.sample(s)
 			s.peak.sample()
+			s.outages.sample(s)
 			s.forwarder.expire(s.now())
 		}
 	}

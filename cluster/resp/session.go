@@ -99,8 +99,15 @@ func (s *session) reset() {
 }
 
 // clusterEnabled reports whether cluster clients can use the namespace. Its keys must be spread by
-// Redis's slots.
-func (s *session) clusterEnabled() bool { return s.ns != nil && s.ns.Hash == store.HashCRC16 }
+// Redis's slots. Applications name their keys by the answer, so it is the same in all databases, used or not.
+func (s *session) clusterEnabled() bool {
+	return s.home != nil && s.home.Hash == store.HashCRC16 && !s.standalone()
+}
+
+// standalone reports whether the client has to see a single Redis.
+func (s *session) standalone() bool {
+	return s.home != nil && s.home.Standalone && s.kind != ClusterPort
+}
 
 // bind binds the session to a database of a namespace. authed says whether the client has given the password of
 // that namespace.

@@ -14,6 +14,7 @@ import (
 )
 
 // settings are the parameters that CONFIG SET can change. A change lasts until the server ends.
+// Options has the first value of each.
 type settings struct {
 	slowlogSlowerThan atomic.Int64 // µs; negative: nothing is logged
 	slowlogMaxLen     atomic.Int64
@@ -21,6 +22,12 @@ type settings struct {
 	maxClients        atomic.Int64
 	idleTimeout       atomic.Int64 // ns; 0: never
 }
+
+// SlowCommands holds Redis's slowlog-log-slower-than, slowlog-max-len and latency-monitor-threshold.
+type SlowCommands struct{ LogMicroseconds, LogLength, LatencyMilliseconds int64 }
+
+// DefaultSlowCommands has Redis's defaults.
+var DefaultSlowCommands = SlowCommands{LogMicroseconds: 10000, LogLength: 128}
 
 // setting describes one parameter: its variable, its unit and its range.
 type setting struct {
@@ -38,8 +45,9 @@ var settable = map[string]setting{
 }
 
 func (s *settings) init(opt *Options) {
-	s.slowlogSlowerThan.Store(10000)
-	s.slowlogMaxLen.Store(128)
+	s.slowlogSlowerThan.Store(opt.Slow.LogMicroseconds)
+	s.slowlogMaxLen.Store(opt.Slow.LogLength)
+	s.latencyThreshold.Store(opt.Slow.LatencyMilliseconds)
 	s.maxClients.Store(int64(opt.MaxClients))
 	s.idleTimeout.Store(int64(max(opt.IdleTimeout, 0)))
 }
@@ -137,6 +145,7 @@ func limitParameters(l *command.Limits) map[string]string {
 		"max-key-bytes": strconv.Itoa(l.Key), "max-subkey-bytes": strconv.Itoa(l.SubKey), "max-value-bytes": strconv.Itoa(l.Value),
 		"max-batch": strconv.Itoa(l.Batch), "max-pfadd": strconv.Itoa(l.PFAdd), "max-scan-count": strconv.Itoa(l.ScanCount),
 		"max-bit-offset": strconv.FormatInt(int64(l.BitOffset), 10), "max-keys": strconv.Itoa(l.Keys),
+		"max-script-seconds": strconv.Itoa(int(l.ScriptTime().Seconds())),
 	}
 }
 

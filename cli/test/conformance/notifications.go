@@ -21,10 +21,6 @@ type Listener interface {
 	Heard() []string
 }
 
-// unnoticed are the commands that notify in Redis even if they change nothing.
-var unnoticed = strings.Fields(`append decr decrby expire expireat getex hincrby hincrbyfloat hmset hset incr incrby incrbyfloat
-	linsert lmove blmove brpoplpush lset ltrim pexpire pexpireat pfmerge rpoplpush setrange xsetid xgroup zadd`)
-
 // RunNotifications compares the notifications of all cases and of random command lines, with random values of
 // notify-keyspace-events. Those of expired keys are left out, because they don't come with a command.
 func RunNotifications(t *testing.T, ours, oracle Listener, seed uint64, rounds int) {
@@ -49,18 +45,17 @@ func RunNotifications(t *testing.T, ours, oracle Listener, seed uint64, rounds i
 	}
 }
 
+func hasWord(args [][]byte, word string) bool {
+	return slices.ContainsFunc(args, func(arg []byte) bool { return strings.EqualFold(string(arg), word) })
+}
+
 // unlikeRedis reports whether a command's notifications may differ from those of Redis 7.0.
 func unlikeRedis(name string, args [][]byte) bool {
-	has := func(word string) bool {
-		return slices.ContainsFunc(args, func(arg []byte) bool { return strings.EqualFold(string(arg), word) })
-	}
 	switch name {
 	case "zmpop", "bzmpop": // zrem, because the event doesn't tell from which end the members came
 		return true
 	case "zadd": // zadd instead of zincr, for the same reason
-		return has("incr")
-	case "bitfield": // the string may grow without an integer being set
-		return has("fail")
+		return hasWord(args, "incr")
 	}
 	return false
 }
@@ -102,11 +97,17 @@ func (p *notified) reset() {
 	}
 }
 
-// any is do, except for commands that would lead to different contents.
+func isNotification(heard string) bool { return strings.HasPrefix(heard, "__key") }
+
+// any is do, except for commands that would lead to different contents. It repeats a write, which then often changes
+// nothing.
 func (p *notified) any(args [][]byte) {
 	p.tb.Helper()
 	if !slices.Contains([]string{"spop", "eval", "fcall"}, strings.ToLower(string(args[0]))) {
 		p.do(args)
+		if len(writtenKeys(args)) > 0 {
+			p.do(args)
+		}
 	}
 }
 
@@ -119,8 +120,11 @@ func (p *notified) do(args [][]byte) {
 		p.createConsumer(name, args)
 	}
 	got, want := p.ours.Heard(), p.oracle.Heard()
-	if len(got) == 0 && slices.Contains(unnoticed, name) || unlikeRedis(name, args) {
+	if name == "bitfield" && hasWord(args, "fail") { // the string may grow, of which Redis tells nobody
 		return
+	}
+	if unlikeRedis(name, args) {
+		got, want = slices.DeleteFunc(got, isNotification), slices.DeleteFunc(want, isNotification)
 	}
 	if !slices.Equal(got, want) {
 		p.tb.Errorf("%s: notifies %q, and Redis %q; after\n  %s", p.history[len(p.history)-1], got, want, strings.Join(tail(p.history, 6), "\n  "))
@@ -154,6 +158,15 @@ func DialListener(tb testing.TB, addr string, first ...string) *ConnListener {
 	l := &ConnListener{Conn: Dial(tb, addr, first...), events: Dial(tb, addr, first...)}
 	l.events.Do(commandtest.Words("psubscribe __key*")...)
 	return l
+}
+
+// Do implements Target. A command that might wait gets a transaction of its own, in which it doesn't.
+func (l *ConnListener) Do(args ...[]byte) []byte {
+	spec := command.Lookup(args[0])
+	if spec != nil && spec.Flags&command.Blocking != 0 && (spec.Group != "stream" || hasWord(args, "block")) {
+		return transacted{l.tb, l.Conn}.Do(args...)
+	}
+	return l.Conn.Do(args...)
 }
 
 // Listen implements Listener.

@@ -19,7 +19,7 @@ type derived struct {
 }
 
 func (d *derived) Do(args ...[]byte) []byte {
-	d.Store.Emitted, d.command = nil, ""
+	d.Store.Emitted, d.Store.Touched, d.command = nil, nil, ""
 	if spec, _, problem := command.Resolve(args, &command.DefaultLimits); problem == "" {
 		d.command = spec.Name
 	}
@@ -29,6 +29,7 @@ func (d *derived) Do(args ...[]byte) []byte {
 func (d *derived) Listen(classes string) { d.classes, _ = keyevent.ParseClasses(classes) }
 
 func (d *derived) Heard() (all []string) {
+	d.Store.Emitted, d.Store.Touched = append(d.Store.Touched, d.Store.Emitted...), nil
 	for i := range d.Store.Emitted {
 		d.Store.Emitted[i].Command = d.command
 	}
@@ -65,6 +66,12 @@ func TestNotificationsOfNewerCommands(t *testing.T) {
 			{"delex a ifne 3", ""},
 			{"delex a ifeq 3", "del a"},
 			{"delex b", "del b"},
+			{"hsetex h pxat 99999999999999 fields 1 f v", "new h, hset h, hexpire h"},
+			{"hsetex h pxat 99999999999999 fields 1 f v", "hset h, hexpire h"},
+			{"hsetex h keepttl fields 1 f v", "hset h"},
+			{"hpexpireat h 99999999999999 fields 1 f", "hexpire h"},
+			{"hpexpireat h 99999999999999 nx fields 1 f", ""},
+			{"hsetex h pxat 1 fields 1 g v", "hset h, hdel h"},
 		} {
 			side.Do(commandtest.Words(step[0])...)
 			if got := strings.ReplaceAll(strings.Join(side.Heard(), ", "), "__keyevent@0__:", ""); got != step[1] {

@@ -75,7 +75,7 @@ func (e *Executor) run(r *command.Reply, spec *command.Spec, args [][]byte) {
 		if c.Tx != nil {
 			before = e.Store.Rows()
 		}
-		e.Store.Emitted = e.Store.Emitted[:0]
+		e.Store.Emitted, e.Store.Touched = e.Store.Emitted[:0], e.Store.Touched[:0]
 		r.Buf = r.Buf[:0]
 		if err := spec.Run(c); err != nil {
 			r.Buf = r.Buf[:0]

@@ -27,6 +27,8 @@ type Store struct {
 	clock    int64
 	// Emitted are the mutations since the slice was last cleared.
 	Emitted []event.Mutation
+	// Touched has the touches in the same way.
+	Touched []event.Mutation
 	// Fail is called with each fault found in a mutation.
 	Fail func(problem string)
 	// ReadError, if set, is returned by all reads.
@@ -124,6 +126,13 @@ func (s *Store) Emit(borrowed *event.Mutation) {
 	command.Stamp(&m, event.Version{Time: s.clock, Cluster: 1})
 	s.Emitted = append(s.Emitted, m)
 	s.fold(&m)
+}
+
+// Touch implements command.Toucher.
+func (s *Store) Touch(borrowed *event.Mutation) {
+	m := *borrowed
+	m.Key = bytes.Clone(m.Key)
+	s.Touched = append(s.Touched, m)
 }
 
 // fold applies a stamped mutation to the rows, as the store's projection would.

@@ -5,8 +5,8 @@
 // needn't know of them. names.go says what Redis calls each change. A new command needs a line there if its
 // notification isn't named by the operation.
 //
-// A command that changes nothing makes no event, and so nobody is notified, where Redis in some cases
-// notifies all the same.
+// A command that changes nothing makes no event. Where Redis notifies all the same, the leader passes the
+// command's touch as a mutation (see command.Toucher).
 //
 // Everything here is pure. The conformance suite compares it with a real Redis.
 package keyevent

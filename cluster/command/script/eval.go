@@ -10,12 +10,8 @@ import (
 	"github.com/zankv/zankv/cluster/command"
 )
 
-// The default bounds of a run. A partition evaluates nothing else while a script runs. Redis lets
-// other clients end a script after the same time; here the script ends by itself.
-const (
-	DefaultTime   = 5 * time.Second
-	DefaultMemory = 256 << 20
-)
+// DefaultMemory bounds the memory of a run.
+const DefaultMemory = 256 << 20
 
 // ErrLimit ends a script that needs too much time or memory. The errors that wrap it are replies.
 var ErrLimit = errors.New("the script was ended and changed nothing")
@@ -53,12 +49,12 @@ type Call struct {
 	Limits   *command.Limits
 	Host     Host
 	Reply    *command.Reply
-	// Time and Memory bound the run; 0 means DefaultTime and DefaultMemory.
+	// Time and Memory bound the run; 0 means the time in Limits, and DefaultMemory.
 	Time   time.Duration
 	Memory uint64
 }
 
-func (c *Call) timeLimit() time.Duration { return cmp.Or(c.Time, DefaultTime) }
+func (c *Call) timeLimit() time.Duration { return cmp.Or(c.Time, c.Limits.ScriptTime()) }
 
 func (c *Call) memoryLimit() uint64 { return withinShare(cmp.Or(c.Memory, DefaultMemory)) }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/event/library"
+	"github.com/zankv/zankv/cluster/command"
 )
 
 // Library is a set of functions for FCALL. Its code registers them. The first call runs that code in
@@ -75,7 +76,7 @@ func (all Libraries) Stored(code string) *Library {
 	if l := all[named.Name]; l != nil && l.Code == code && l.problem == "" {
 		return l
 	}
-	return examine(code, DefaultTime) // a busy node could miss loadTime
+	return examine(code, command.DefaultScriptTime) // a busy node could miss loadTime
 }
 
 func examine(code string, limit time.Duration) *Library {
@@ -185,7 +186,7 @@ func (l *Library) call(name string, c *Call) error {
 	defer l.home.Unlock()
 	m := &l.home.machine
 	if !m.isOpen() {
-		if problem := m.load(l.Code, DefaultTime); problem != "" {
+		if problem := m.load(l.Code, command.DefaultScriptTime); problem != "" {
 			m.close()
 			c.Reply.Error(oneLine(problem))
 			return nil

@@ -87,7 +87,7 @@ func (m *machine) run(j job, id uint64, code string, c *Call) (*failure, error) 
 	case m.stopped != nil:
 		return nil, m.stopped
 	case outcome == C.ZK_TIME:
-		return nil, fmt.Errorf("%w %s: %w", errTime, c.timeLimit(), ErrLimit)
+		return nil, fmt.Errorf("%w %s (max_script_seconds): %w", errTime, c.timeLimit(), ErrLimit)
 	case outcome == C.ZK_MEMORY:
 		return nil, c.memoryError()
 	case outcome == C.ZK_CROWDED:

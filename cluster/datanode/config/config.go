@@ -109,6 +109,7 @@ type Config struct {
 	// refused.
 	MaxScanJob int `json:"max_scan_job"`
 	CommandLimits
+	ClientConfig
 	RocksDB RocksConfig `json:"rocksdb_opts"`
 	// Ignored lists the keys of the file that have no effect.
 	Ignored []string `json:"-"`
@@ -188,6 +189,8 @@ type CommandLimits struct {
 	// MaxEventBytes is the size of the largest change event, and so bounds the changes of one
 	// command (default 64 MiB).
 	MaxEventBytes int `json:"max_event_bytes"`
+	// MaxScriptSeconds is how long a script may run. 0 means 5.
+	MaxScriptSeconds int64 `json:"max_script_seconds,omitempty"`
 }
 
 func defaultLimits() CommandLimits {
@@ -199,6 +202,7 @@ func (l *CommandLimits) Limits() command.Limits {
 	all := command.Limits{
 		Key: l.MaxKeyBytes, SubKey: l.MaxSubKeyBytes, Value: l.MaxValueBytes, Batch: l.MaxBatch, PFAdd: l.MaxPFAdd,
 		ScanCount: l.MaxScanCount, BitOffset: l.MaxBitOffset, Keys: l.MaxKeys, Event: l.MaxEventBytes,
+		Script: time.Duration(l.MaxScriptSeconds) * time.Second,
 	}
 	all.SetDefaults()
 	return all
@@ -281,7 +285,7 @@ func Default() *Config {
 		WALConsumerSeconds: 72 * 3600,
 		TickMS:             100, ElectionTick: 10, MaxScanJob: 10, RunChangefeeds: true, CommandLimits: defaultLimits(),
 		ReplicationConfig: defaultReplication(), EtcdConfig: defaultEtcd(), SnapshotConfig: defaultSnapshots(),
-		ScrubConfig: defaultScrub(),
+		ScrubConfig: defaultScrub(), ClientConfig: defaultClients(),
 	}
 }
 

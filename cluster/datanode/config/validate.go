@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"net"
 	"slices"
 	"strconv"
@@ -95,6 +96,12 @@ func (c *Config) Validate() error {
 	const leastValue = 8 << 20 // unless max_value_bytes asks for less
 	between("max_event_bytes", int64(c.MaxEventBytes), 2*int64(cmp.Or(c.MaxValueBytes, leastValue)), limits.MaxEvent)
 	between("max_bit_offset", c.MaxBitOffset, 0, 8*int64(c.Limits().Value)-1)
+	between("max_script_seconds", c.MaxScriptSeconds, 0, 60)
+	between("client_timeout_seconds", c.ClientTimeoutSeconds, 0, math.MaxInt32)
+	between("max_clients", int64(c.MaxClients), 0, 10000)
+	between("slowlog_log_slower_than", c.SlowlogSlowerThan, -1, most)
+	between("slowlog_max_len", c.SlowlogMaxLen, 0, 1<<20)
+	between("latency_monitor_threshold_ms", c.LatencyThresholdMS, 0, most)
 	between("max_scan_job", int64(c.MaxScanJob), 0, 100_000)
 	unsetOrFrom("changefeed_memory_bytes", c.ChangefeedMemoryBytes, 1<<20)
 	const year = 365 * 24 * 3600

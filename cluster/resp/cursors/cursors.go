@@ -1,126 +1,159 @@
-// Package cursors stores the positions of scans, for clients that expect a number as a cursor.
+// Package cursors stores the positions of scans, for clients and scripts that expect a number as a cursor.
+//
+// An id has 46 bits, so that Lua prints all its digits:
+//
+//	bits    meaning
+//	38..45  the lowest byte of the id of the node that stores the cursor
+//	0..37   random, so that a lost cursor isn't taken for another one
 package cursors
 
 import (
 	"container/list"
-	"crypto/rand"
-	"encoding/binary"
-	"hash/maphash"
+	"hash/fnv"
+	"math/rand/v2"
 	"sync"
-
-	"github.com/zankv/zankv/cluster/command"
 )
 
-// The cursors of one connection may fill 1/ownerShare of the table, and at least ownerLeast are always allowed.
-const ownerShare, ownerLeast = 64, 16
+const (
+	randomBits = 38
+	// overhead is the memory of a cursor without its text.
+	overhead = 320
+	// Used cursors get 1/usedShare of the table.
+	usedShare = 8
+	// In a full table, a connection with over 1/ownerShare of the cursors loses its own first.
+	ownerShare = 64
+)
 
-// Cursor is the stored position of a SCAN or of a scan of a key's elements.
-type Cursor struct {
-	ID        uint64
-	Owner     uint64 // the connection that made it; any connection may use it
+// MayHave reports whether a node may have issued a cursor. That can hold for several nodes.
+func MayHave(node, id uint64) bool { return id>>randomBits == node&0xFF }
+
+// Subject is what a scan walks over. A cursor continues only a scan of the same subject.
+type Subject struct {
 	Namespace string
-	Cluster   bool // made on a cluster port, so it covers only the partitions led here
-	// Partition is one of so many Partitions.
+	Digest    uint64 // of the command and its key; the same on all nodes
+}
+
+// SubjectOf returns the subject of a command. SCAN has no key.
+func SubjectOf(namespace, command string, key []byte) Subject {
+	h := fnv.New64a()
+	h.Write([]byte(command + " "))
+	h.Write(key)
+	return Subject{namespace, h.Sum64()}
+}
+
+// Cursor is the position of a SCAN, or of a scan of a key's elements.
+type Cursor struct {
+	Subject
+	// SCAN is at Partition, one of so many Partitions.
 	Partition, Partitions int
-	Of                    uint64 // for a scan of elements: its command and key (see Table.Of); 0 for SCAN
-	From                  []byte
+	From                  []byte // must not change once the cursor is stored
 }
 
-// entry is a cursor with its elements in the two lists.
 type entry struct {
-	*Cursor
-	inAll, inOwner *list.Element
+	Cursor
+	id, owner uint64
+	inQueue   *list.Element
+	inOwner   *list.Element // nil once it was used
 }
 
-// Table is the node's bounded table of scans. When it is full, the least recently used cursor is
-// dropped. A connection that exceeds its share loses its own cursors first. A cursor can be used
-// repeatedly while it is in the table.
+// queue holds entries from the oldest to the newest.
+type queue struct {
+	list.List
+	bytes int
+}
+
+func (q *queue) push(e *entry) {
+	e.inQueue = q.PushBack(e)
+	q.bytes += overhead + len(e.From)
+}
+
+func (q *queue) remove(e *entry) {
+	q.Remove(e.inQueue)
+	q.bytes -= overhead + len(e.From)
+}
+
+// Table holds the cursors that a node has issued. An unfinished scan has one open cursor, however long it is. Its
+// used cursors stay for a while, so that pages can be read again, but they never displace an open one. All methods
+// may be called concurrently.
 type Table struct {
-	max      int
-	maxBytes int // of the keys in all cursors
-	seed     maphash.Seed
-	mu       struct {
+	node  uint64
+	bytes int
+	mu    struct {
 		sync.Mutex
-		byID    map[uint64]*entry
-		used    list.List             // of *entry, most recently used first
-		byOwner map[uint64]*list.List // the same, for each connection
-		bytes   int
+		byID       map[uint64]*entry
+		open, used queue
+		byOwner    map[uint64]*list.List // the open cursors of each connection
 	}
 }
 
-// Init prepares an empty table for so many cursors, and bytes of their keys.
-func (t *Table) Init(max, maxBytes int) {
-	t.max, t.maxBytes, t.seed = max, maxBytes, maphash.MakeSeed()
-	t.mu.byID = make(map[uint64]*entry)
-	t.mu.byOwner = make(map[uint64]*list.List)
+// New returns a node's empty table, which takes at most so many bytes.
+func New(node uint64, bytes int) *Table {
+	t := &Table{node: node, bytes: bytes}
+	t.mu.byID, t.mu.byOwner = make(map[uint64]*entry), make(map[uint64]*list.List)
+	return t
 }
 
 // Len returns the number of cursors.
 func (t *Table) Len() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.mu.used.Len()
+	return len(t.mu.byID)
 }
 
-// Of returns a non-zero hash that identifies a scan of elements by its command and key.
-func (t *Table) Of(spec *command.Spec, key []byte) uint64 {
-	var h maphash.Hash
-	h.SetSeed(t.seed)
-	h.WriteString(spec.Name)
-	h.WriteByte(0)
-	h.Write(key)
-	return h.Sum64() | 1
-}
-
-// Add stores a cursor and returns its id. Ids are random, so that a cursor from another node or
-// from before a restart isn't taken for one of these. They stay below 2^53, which every client's
-// number type can hold.
-func (t *Table) Add(c *Cursor) uint64 {
+// Add stores a cursor and returns its id. owner is the connection that gets it, but any other may use it.
+func (t *Table) Add(owner uint64, c Cursor) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for c.ID == 0 || t.mu.byID[c.ID] != nil {
-		var b [8]byte
-		rand.Read(b[:])
-		c.ID = binary.LittleEndian.Uint64(b[:]) >> 11
+	e := &entry{Cursor: c, owner: owner}
+	for e.id == 0 || t.mu.byID[e.id] != nil {
+		e.id = (t.node&0xFF)<<randomBits | rand.Uint64N(1<<randomBits)
 	}
-	own := t.mu.byOwner[c.Owner]
+	own := t.mu.byOwner[owner]
 	if own == nil {
 		own = list.New()
-		t.mu.byOwner[c.Owner] = own
+		t.mu.byOwner[owner] = own
 	}
-	r := &entry{Cursor: c}
-	r.inAll, r.inOwner = t.mu.used.PushFront(r), own.PushFront(r)
-	t.mu.byID[c.ID] = r
-	t.mu.bytes += len(c.From)
-	if own.Len() > max(t.max/ownerShare, ownerLeast) {
-		t.drop(own.Back().Value.(*entry))
+	t.mu.byID[e.id], e.inOwner = e, own.PushBack(e)
+	for t.mu.open.push(e); t.mu.open.bytes > t.bytes-t.bytes/usedShare; {
+		if own.Len() > 1+t.mu.open.Len()/ownerShare {
+			t.dropOldestLocked(own)
+		} else {
+			t.dropOldestLocked(&t.mu.open.List)
+		}
 	}
-	for t.mu.used.Len() > t.max || t.mu.bytes > t.maxBytes {
-		t.drop(t.mu.used.Back().Value.(*entry))
-	}
-	return c.ID
+	return e.id
 }
 
-// drop removes a cursor. The caller holds the lock.
-func (t *Table) drop(r *entry) {
-	t.mu.used.Remove(r.inAll)
-	own := t.mu.byOwner[r.Owner]
-	if own.Remove(r.inOwner); own.Len() == 0 {
-		delete(t.mu.byOwner, r.Owner)
-	}
-	delete(t.mu.byID, r.ID)
-	t.mu.bytes -= len(r.From)
-}
-
-// Get returns a cursor, or nil. The caller must not change it.
-func (t *Table) Get(id uint64) *Cursor {
+// Use returns a cursor and marks it as used. It returns false if the subject has no such cursor here.
+func (t *Table) Use(of Subject, id uint64) (Cursor, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r := t.mu.byID[id]
-	if r == nil {
-		return nil
+	e := t.mu.byID[id]
+	if e == nil || e.Subject != of {
+		return Cursor{}, false
 	}
-	t.mu.used.MoveToFront(r.inAll)
-	t.mu.byOwner[r.Owner].MoveToFront(r.inOwner)
-	return r.Cursor
+	t.unlinkLocked(e)
+	for t.mu.used.push(e); t.mu.used.bytes > t.bytes/usedShare; {
+		t.dropOldestLocked(&t.mu.used.List)
+	}
+	return e.Cursor, true
+}
+
+func (t *Table) dropOldestLocked(of *list.List) {
+	e := of.Front().Value.(*entry)
+	t.unlinkLocked(e)
+	delete(t.mu.byID, e.id)
+}
+
+func (t *Table) unlinkLocked(e *entry) {
+	if e.inOwner == nil {
+		t.mu.used.remove(e)
+		return
+	}
+	t.mu.open.remove(e)
+	own := t.mu.byOwner[e.owner]
+	if own.Remove(e.inOwner); own.Len() == 0 {
+		delete(t.mu.byOwner, e.owner)
+	}
+	e.inOwner = nil
 }

@@ -90,7 +90,10 @@ type StatusRequest struct {
 	Partitions uint32   `protobuf:"varint,2,opt,name=partitions,proto3" json:"partitions,omitempty"`
 	Numbers    []uint32 `protobuf:"varint,3,rep,packed,name=numbers,proto3" json:"numbers,omitempty"`
 	// ttl_samples is the number of replicas that may estimate their average TTL.
-	TtlSamples    uint32 `protobuf:"varint,4,opt,name=ttl_samples,json=ttlSamples,proto3" json:"ttl_samples,omitempty"`
+	TtlSamples uint32 `protobuf:"varint,4,opt,name=ttl_samples,json=ttlSamples,proto3" json:"ttl_samples,omitempty"`
+	// cursor asks for a cursor that the node has issued, unless it is 0. cursor_digest is that of its subject.
+	Cursor        uint64 `protobuf:"varint,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	CursorDigest  uint64 `protobuf:"fixed64,6,opt,name=cursor_digest,json=cursorDigest,proto3" json:"cursor_digest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -153,10 +156,26 @@ func (x *StatusRequest) GetTtlSamples() uint32 {
 	return 0
 }
 
+func (x *StatusRequest) GetCursor() uint64 {
+	if x != nil {
+		return x.Cursor
+	}
+	return 0
+}
+
+func (x *StatusRequest) GetCursorDigest() uint64 {
+	if x != nil {
+		return x.CursorDigest
+	}
+	return 0
+}
+
 // Statuses has the replicas that the node holds, by partition.
 type Statuses struct {
-	state         protoimpl.MessageState    `protogen:"open.v1"`
-	Replicas      map[uint32]*ReplicaStatus `protobuf:"bytes,1,rep,name=replicas,proto3" json:"replicas,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	state    protoimpl.MessageState    `protogen:"open.v1"`
+	Replicas map[uint32]*ReplicaStatus `protobuf:"bytes,1,rep,name=replicas,proto3" json:"replicas,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// cursor is missing if the node doesn't have it, or runs an earlier release.
+	Cursor        *Cursor `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -198,6 +217,74 @@ func (x *Statuses) GetReplicas() map[uint32]*ReplicaStatus {
 	return nil
 }
 
+func (x *Statuses) GetCursor() *Cursor {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
+// Cursor is a cursors.Cursor.
+type Cursor struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Partition     uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
+	Partitions    uint32                 `protobuf:"varint,2,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	From          []byte                 `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Cursor) Reset() {
+	*x = Cursor{}
+	mi := &file_forward_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Cursor) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Cursor) ProtoMessage() {}
+
+func (x *Cursor) ProtoReflect() protoreflect.Message {
+	mi := &file_forward_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Cursor.ProtoReflect.Descriptor instead.
+func (*Cursor) Descriptor() ([]byte, []int) {
+	return file_forward_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Cursor) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *Cursor) GetPartitions() uint32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return 0
+}
+
+func (x *Cursor) GetFrom() []byte {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
 type ReplicaStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Leads bool                   `protobuf:"varint,1,opt,name=leads,proto3" json:"leads,omitempty"`
@@ -216,7 +303,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_forward_proto_msgTypes[2]
+	mi := &file_forward_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -228,7 +315,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[2]
+	mi := &file_forward_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -241,7 +328,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{2}
+	return file_forward_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ReplicaStatus) GetLeads() bool {
@@ -304,7 +391,7 @@ type Question struct {
 
 func (x *Question) Reset() {
 	*x = Question{}
-	mi := &file_forward_proto_msgTypes[3]
+	mi := &file_forward_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -316,7 +403,7 @@ func (x *Question) String() string {
 func (*Question) ProtoMessage() {}
 
 func (x *Question) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[3]
+	mi := &file_forward_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -329,7 +416,7 @@ func (x *Question) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Question.ProtoReflect.Descriptor instead.
 func (*Question) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{3}
+	return file_forward_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Question) GetPlaces() []*Place {
@@ -351,7 +438,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_forward_proto_msgTypes[4]
+	mi := &file_forward_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -363,7 +450,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[4]
+	mi := &file_forward_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -376,7 +463,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{4}
+	return file_forward_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Place) GetNamespace() string {
@@ -410,7 +497,7 @@ type Points struct {
 
 func (x *Points) Reset() {
 	*x = Points{}
-	mi := &file_forward_proto_msgTypes[5]
+	mi := &file_forward_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -422,7 +509,7 @@ func (x *Points) String() string {
 func (*Points) ProtoMessage() {}
 
 func (x *Points) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[5]
+	mi := &file_forward_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -435,7 +522,7 @@ func (x *Points) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Points.ProtoReflect.Descriptor instead.
 func (*Points) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{5}
+	return file_forward_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Points) GetPoints() []*Point {
@@ -462,7 +549,7 @@ type Point struct {
 
 func (x *Point) Reset() {
 	*x = Point{}
-	mi := &file_forward_proto_msgTypes[6]
+	mi := &file_forward_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -474,7 +561,7 @@ func (x *Point) String() string {
 func (*Point) ProtoMessage() {}
 
 func (x *Point) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[6]
+	mi := &file_forward_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -487,7 +574,7 @@ func (x *Point) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Point.ProtoReflect.Descriptor instead.
 func (*Point) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{6}
+	return file_forward_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Point) GetTerm() uint64 {
@@ -529,7 +616,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_forward_proto_msgTypes[7]
+	mi := &file_forward_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -541,7 +628,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[7]
+	mi := &file_forward_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -554,7 +641,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{7}
+	return file_forward_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Request) GetLanes() []*Lane {
@@ -583,7 +670,7 @@ type Cancel struct {
 
 func (x *Cancel) Reset() {
 	*x = Cancel{}
-	mi := &file_forward_proto_msgTypes[8]
+	mi := &file_forward_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -595,7 +682,7 @@ func (x *Cancel) String() string {
 func (*Cancel) ProtoMessage() {}
 
 func (x *Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[8]
+	mi := &file_forward_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -608,7 +695,7 @@ func (x *Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancel.ProtoReflect.Descriptor instead.
 func (*Cancel) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{8}
+	return file_forward_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Cancel) GetId() uint64 {
@@ -638,7 +725,7 @@ type Transaction struct {
 
 func (x *Transaction) Reset() {
 	*x = Transaction{}
-	mi := &file_forward_proto_msgTypes[9]
+	mi := &file_forward_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -650,7 +737,7 @@ func (x *Transaction) String() string {
 func (*Transaction) ProtoMessage() {}
 
 func (x *Transaction) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[9]
+	mi := &file_forward_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -663,7 +750,7 @@ func (x *Transaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transaction.ProtoReflect.Descriptor instead.
 func (*Transaction) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{9}
+	return file_forward_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Transaction) GetQueued() uint32 {
@@ -698,7 +785,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_forward_proto_msgTypes[10]
+	mi := &file_forward_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -710,7 +797,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[10]
+	mi := &file_forward_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -723,7 +810,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{10}
+	return file_forward_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Watch) GetKey() []byte {
@@ -755,7 +842,7 @@ type ReadRequest struct {
 
 func (x *ReadRequest) Reset() {
 	*x = ReadRequest{}
-	mi := &file_forward_proto_msgTypes[11]
+	mi := &file_forward_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -767,7 +854,7 @@ func (x *ReadRequest) String() string {
 func (*ReadRequest) ProtoMessage() {}
 
 func (x *ReadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[11]
+	mi := &file_forward_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -780,7 +867,7 @@ func (x *ReadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequest.ProtoReflect.Descriptor instead.
 func (*ReadRequest) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{11}
+	return file_forward_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReadRequest) GetNamespace() string {
@@ -830,7 +917,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_forward_proto_msgTypes[12]
+	mi := &file_forward_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -842,7 +929,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[12]
+	mi := &file_forward_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -855,7 +942,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{12}
+	return file_forward_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Part) GetRefusal() Refusal {
@@ -911,7 +998,7 @@ type Lane struct {
 
 func (x *Lane) Reset() {
 	*x = Lane{}
-	mi := &file_forward_proto_msgTypes[13]
+	mi := &file_forward_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -923,7 +1010,7 @@ func (x *Lane) String() string {
 func (*Lane) ProtoMessage() {}
 
 func (x *Lane) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[13]
+	mi := &file_forward_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -936,7 +1023,7 @@ func (x *Lane) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lane.ProtoReflect.Descriptor instead.
 func (*Lane) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{13}
+	return file_forward_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Lane) GetId() uint64 {
@@ -1025,7 +1112,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_forward_proto_msgTypes[14]
+	mi := &file_forward_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1037,7 +1124,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[14]
+	mi := &file_forward_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1050,7 +1137,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{14}
+	return file_forward_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Response) GetAnswers() []*Answer {
@@ -1085,7 +1172,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_forward_proto_msgTypes[15]
+	mi := &file_forward_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1097,7 +1184,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[15]
+	mi := &file_forward_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1110,7 +1197,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{15}
+	return file_forward_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Answer) GetId() uint64 {
@@ -1199,7 +1286,7 @@ type Trace struct {
 
 func (x *Trace) Reset() {
 	*x = Trace{}
-	mi := &file_forward_proto_msgTypes[16]
+	mi := &file_forward_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1211,7 +1298,7 @@ func (x *Trace) String() string {
 func (*Trace) ProtoMessage() {}
 
 func (x *Trace) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[16]
+	mi := &file_forward_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1224,7 +1311,7 @@ func (x *Trace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trace.ProtoReflect.Descriptor instead.
 func (*Trace) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{16}
+	return file_forward_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Trace) GetCommand() uint32 {
@@ -1280,7 +1367,7 @@ type Denial struct {
 
 func (x *Denial) Reset() {
 	*x = Denial{}
-	mi := &file_forward_proto_msgTypes[17]
+	mi := &file_forward_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1292,7 +1379,7 @@ func (x *Denial) String() string {
 func (*Denial) ProtoMessage() {}
 
 func (x *Denial) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[17]
+	mi := &file_forward_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1305,7 +1392,7 @@ func (x *Denial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denial.ProtoReflect.Descriptor instead.
 func (*Denial) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{17}
+	return file_forward_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Denial) GetReason() uint32 {
@@ -1331,7 +1418,7 @@ type Called struct {
 
 func (x *Called) Reset() {
 	*x = Called{}
-	mi := &file_forward_proto_msgTypes[18]
+	mi := &file_forward_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1343,7 +1430,7 @@ func (x *Called) String() string {
 func (*Called) ProtoMessage() {}
 
 func (x *Called) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[18]
+	mi := &file_forward_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1356,7 +1443,7 @@ func (x *Called) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Called.ProtoReflect.Descriptor instead.
 func (*Called) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{18}
+	return file_forward_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Called) GetArgs() [][]byte {
@@ -1379,7 +1466,7 @@ type Published struct {
 
 func (x *Published) Reset() {
 	*x = Published{}
-	mi := &file_forward_proto_msgTypes[19]
+	mi := &file_forward_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1391,7 +1478,7 @@ func (x *Published) String() string {
 func (*Published) ProtoMessage() {}
 
 func (x *Published) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[19]
+	mi := &file_forward_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1404,7 +1491,7 @@ func (x *Published) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Published.ProtoReflect.Descriptor instead.
 func (*Published) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{19}
+	return file_forward_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Published) GetCommand() uint32 {
@@ -1439,7 +1526,7 @@ var File_forward_proto protoreflect.FileDescriptor
 
 const file_forward_proto_rawDesc = "" +
 	"\n" +
-	"\rforward.proto\x12\x10zankv.forward.v1\"\x88\x01\n" +
+	"\rforward.proto\x12\x10zankv.forward.v1\"\xc5\x01\n" +
 	"\rStatusRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1e\n" +
 	"\n" +
@@ -1447,12 +1534,21 @@ const file_forward_proto_rawDesc = "" +
 	"partitions\x12\x18\n" +
 	"\anumbers\x18\x03 \x03(\rR\anumbers\x12\x1f\n" +
 	"\vttl_samples\x18\x04 \x01(\rR\n" +
-	"ttlSamples\"\xae\x01\n" +
+	"ttlSamples\x12\x16\n" +
+	"\x06cursor\x18\x05 \x01(\x04R\x06cursor\x12#\n" +
+	"\rcursor_digest\x18\x06 \x01(\x06R\fcursorDigest\"\xe0\x01\n" +
 	"\bStatuses\x12D\n" +
-	"\breplicas\x18\x01 \x03(\v2(.zankv.forward.v1.Statuses.ReplicasEntryR\breplicas\x1a\\\n" +
+	"\breplicas\x18\x01 \x03(\v2(.zankv.forward.v1.Statuses.ReplicasEntryR\breplicas\x120\n" +
+	"\x06cursor\x18\x02 \x01(\v2\x18.zankv.forward.v1.CursorR\x06cursor\x1a\\\n" +
 	"\rReplicasEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x125\n" +
-	"\x05value\x18\x02 \x01(\v2\x1f.zankv.forward.v1.ReplicaStatusR\x05value:\x028\x01\"\xb8\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x1f.zankv.forward.v1.ReplicaStatusR\x05value:\x028\x01\"Z\n" +
+	"\x06Cursor\x12\x1c\n" +
+	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x02 \x01(\rR\n" +
+	"partitions\x12\x12\n" +
+	"\x04from\x18\x03 \x01(\fR\x04from\"\xb8\x01\n" +
 	"\rReplicaStatus\x12\x14\n" +
 	"\x05leads\x18\x01 \x01(\bR\x05leads\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x14\n" +
@@ -1571,58 +1667,60 @@ func file_forward_proto_rawDescGZIP() []byte {
 }
 
 var file_forward_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_forward_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_forward_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_forward_proto_goTypes = []any{
 	(Refusal)(0),          // 0: zankv.forward.v1.Refusal
 	(*StatusRequest)(nil), // 1: zankv.forward.v1.StatusRequest
 	(*Statuses)(nil),      // 2: zankv.forward.v1.Statuses
-	(*ReplicaStatus)(nil), // 3: zankv.forward.v1.ReplicaStatus
-	(*Question)(nil),      // 4: zankv.forward.v1.Question
-	(*Place)(nil),         // 5: zankv.forward.v1.Place
-	(*Points)(nil),        // 6: zankv.forward.v1.Points
-	(*Point)(nil),         // 7: zankv.forward.v1.Point
-	(*Request)(nil),       // 8: zankv.forward.v1.Request
-	(*Cancel)(nil),        // 9: zankv.forward.v1.Cancel
-	(*Transaction)(nil),   // 10: zankv.forward.v1.Transaction
-	(*Watch)(nil),         // 11: zankv.forward.v1.Watch
-	(*ReadRequest)(nil),   // 12: zankv.forward.v1.ReadRequest
-	(*Part)(nil),          // 13: zankv.forward.v1.Part
-	(*Lane)(nil),          // 14: zankv.forward.v1.Lane
-	(*Response)(nil),      // 15: zankv.forward.v1.Response
-	(*Answer)(nil),        // 16: zankv.forward.v1.Answer
-	(*Trace)(nil),         // 17: zankv.forward.v1.Trace
-	(*Denial)(nil),        // 18: zankv.forward.v1.Denial
-	(*Called)(nil),        // 19: zankv.forward.v1.Called
-	(*Published)(nil),     // 20: zankv.forward.v1.Published
-	nil,                   // 21: zankv.forward.v1.Statuses.ReplicasEntry
+	(*Cursor)(nil),        // 3: zankv.forward.v1.Cursor
+	(*ReplicaStatus)(nil), // 4: zankv.forward.v1.ReplicaStatus
+	(*Question)(nil),      // 5: zankv.forward.v1.Question
+	(*Place)(nil),         // 6: zankv.forward.v1.Place
+	(*Points)(nil),        // 7: zankv.forward.v1.Points
+	(*Point)(nil),         // 8: zankv.forward.v1.Point
+	(*Request)(nil),       // 9: zankv.forward.v1.Request
+	(*Cancel)(nil),        // 10: zankv.forward.v1.Cancel
+	(*Transaction)(nil),   // 11: zankv.forward.v1.Transaction
+	(*Watch)(nil),         // 12: zankv.forward.v1.Watch
+	(*ReadRequest)(nil),   // 13: zankv.forward.v1.ReadRequest
+	(*Part)(nil),          // 14: zankv.forward.v1.Part
+	(*Lane)(nil),          // 15: zankv.forward.v1.Lane
+	(*Response)(nil),      // 16: zankv.forward.v1.Response
+	(*Answer)(nil),        // 17: zankv.forward.v1.Answer
+	(*Trace)(nil),         // 18: zankv.forward.v1.Trace
+	(*Denial)(nil),        // 19: zankv.forward.v1.Denial
+	(*Called)(nil),        // 20: zankv.forward.v1.Called
+	(*Published)(nil),     // 21: zankv.forward.v1.Published
+	nil,                   // 22: zankv.forward.v1.Statuses.ReplicasEntry
 }
 var file_forward_proto_depIdxs = []int32{
-	21, // 0: zankv.forward.v1.Statuses.replicas:type_name -> zankv.forward.v1.Statuses.ReplicasEntry
-	5,  // 1: zankv.forward.v1.Question.places:type_name -> zankv.forward.v1.Place
-	7,  // 2: zankv.forward.v1.Points.points:type_name -> zankv.forward.v1.Point
-	14, // 3: zankv.forward.v1.Request.lanes:type_name -> zankv.forward.v1.Lane
-	9,  // 4: zankv.forward.v1.Request.cancels:type_name -> zankv.forward.v1.Cancel
-	11, // 5: zankv.forward.v1.Transaction.watched:type_name -> zankv.forward.v1.Watch
-	0,  // 6: zankv.forward.v1.Part.refusal:type_name -> zankv.forward.v1.Refusal
-	10, // 7: zankv.forward.v1.Lane.transactions:type_name -> zankv.forward.v1.Transaction
-	16, // 8: zankv.forward.v1.Response.answers:type_name -> zankv.forward.v1.Answer
-	0,  // 9: zankv.forward.v1.Answer.refusal:type_name -> zankv.forward.v1.Refusal
-	20, // 10: zankv.forward.v1.Answer.published:type_name -> zankv.forward.v1.Published
-	17, // 11: zankv.forward.v1.Answer.traces:type_name -> zankv.forward.v1.Trace
-	19, // 12: zankv.forward.v1.Trace.called:type_name -> zankv.forward.v1.Called
-	18, // 13: zankv.forward.v1.Trace.denied:type_name -> zankv.forward.v1.Denial
-	3,  // 14: zankv.forward.v1.Statuses.ReplicasEntry.value:type_name -> zankv.forward.v1.ReplicaStatus
-	8,  // 15: zankv.forward.v1.Forward.Exchange:input_type -> zankv.forward.v1.Request
-	12, // 16: zankv.forward.v1.Forward.Read:input_type -> zankv.forward.v1.ReadRequest
-	1,  // 17: zankv.forward.v1.Forward.Status:input_type -> zankv.forward.v1.StatusRequest
-	15, // 18: zankv.forward.v1.Forward.Exchange:output_type -> zankv.forward.v1.Response
-	13, // 19: zankv.forward.v1.Forward.Read:output_type -> zankv.forward.v1.Part
-	2,  // 20: zankv.forward.v1.Forward.Status:output_type -> zankv.forward.v1.Statuses
-	18, // [18:21] is the sub-list for method output_type
-	15, // [15:18] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	22, // 0: zankv.forward.v1.Statuses.replicas:type_name -> zankv.forward.v1.Statuses.ReplicasEntry
+	3,  // 1: zankv.forward.v1.Statuses.cursor:type_name -> zankv.forward.v1.Cursor
+	6,  // 2: zankv.forward.v1.Question.places:type_name -> zankv.forward.v1.Place
+	8,  // 3: zankv.forward.v1.Points.points:type_name -> zankv.forward.v1.Point
+	15, // 4: zankv.forward.v1.Request.lanes:type_name -> zankv.forward.v1.Lane
+	10, // 5: zankv.forward.v1.Request.cancels:type_name -> zankv.forward.v1.Cancel
+	12, // 6: zankv.forward.v1.Transaction.watched:type_name -> zankv.forward.v1.Watch
+	0,  // 7: zankv.forward.v1.Part.refusal:type_name -> zankv.forward.v1.Refusal
+	11, // 8: zankv.forward.v1.Lane.transactions:type_name -> zankv.forward.v1.Transaction
+	17, // 9: zankv.forward.v1.Response.answers:type_name -> zankv.forward.v1.Answer
+	0,  // 10: zankv.forward.v1.Answer.refusal:type_name -> zankv.forward.v1.Refusal
+	21, // 11: zankv.forward.v1.Answer.published:type_name -> zankv.forward.v1.Published
+	18, // 12: zankv.forward.v1.Answer.traces:type_name -> zankv.forward.v1.Trace
+	20, // 13: zankv.forward.v1.Trace.called:type_name -> zankv.forward.v1.Called
+	19, // 14: zankv.forward.v1.Trace.denied:type_name -> zankv.forward.v1.Denial
+	4,  // 15: zankv.forward.v1.Statuses.ReplicasEntry.value:type_name -> zankv.forward.v1.ReplicaStatus
+	9,  // 16: zankv.forward.v1.Forward.Exchange:input_type -> zankv.forward.v1.Request
+	13, // 17: zankv.forward.v1.Forward.Read:input_type -> zankv.forward.v1.ReadRequest
+	1,  // 18: zankv.forward.v1.Forward.Status:input_type -> zankv.forward.v1.StatusRequest
+	16, // 19: zankv.forward.v1.Forward.Exchange:output_type -> zankv.forward.v1.Response
+	14, // 20: zankv.forward.v1.Forward.Read:output_type -> zankv.forward.v1.Part
+	2,  // 21: zankv.forward.v1.Forward.Status:output_type -> zankv.forward.v1.Statuses
+	19, // [19:22] is the sub-list for method output_type
+	16, // [16:19] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_forward_proto_init() }
@@ -1636,7 +1734,7 @@ func file_forward_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_forward_proto_rawDesc), len(file_forward_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

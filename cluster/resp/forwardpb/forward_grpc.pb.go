@@ -38,7 +38,7 @@ type ForwardClient interface {
 	// Read runs one read and sends its reply in parts, as fast as the caller takes them. The reply is
 	// complete with the part that is marked as the last.
 	Read(ctx context.Context, in *ReadRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Part], error)
-	// Status describes the node's replicas of some partitions. Earlier releases lack it.
+	// Status describes the node's replicas of some partitions, or one of its cursors. Earlier releases lack it.
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*Statuses, error)
 }
 
@@ -104,7 +104,7 @@ type ForwardServer interface {
 	// Read runs one read and sends its reply in parts, as fast as the caller takes them. The reply is
 	// complete with the part that is marked as the last.
 	Read(*ReadRequest, grpc.ServerStreamingServer[Part]) error
-	// Status describes the node's replicas of some partitions. Earlier releases lack it.
+	// Status describes the node's replicas of some partitions, or one of its cursors. Earlier releases lack it.
 	Status(context.Context, *StatusRequest) (*Statuses, error)
 	mustEmbedUnimplementedForwardServer()
 }

@@ -109,6 +109,17 @@ func (b *Backend) Replicas(c *resp.Namespace, number int) []resp.Node {
 	return nodes
 }
 
+// Nodes implements resp.Backend.
+func (b *Backend) Nodes() []resp.Node {
+	view := b.Meta.View()
+	nodes := make([]resp.Node, 0, len(view.Nodes))
+	for id := range view.Nodes {
+		node, _ := b.node(view, id, "")
+		nodes = append(nodes, node)
+	}
+	return nodes
+}
+
 // Info implements resp.Backend.
 func (b *Backend) Info(c *resp.Namespace, section string) []resp.InfoField {
 	return b.Stats.Info(c, section)

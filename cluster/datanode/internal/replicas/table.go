@@ -167,7 +167,8 @@ func frontConfig(m *meta.Namespace) resp.Namespace {
 	return resp.Namespace{
 		Notify: notify, Name: m.Name, Database: m.Database, Partitions: m.Partitions, Hash: m.PartitionHash, Forward: m.Forward, Password: m.Password,
 		ReadQuorum: m.ReadMode == meta.ReadQuorum, Unsynced: m.OptimizedFsync, RefuseCrossSlot: m.RefuseCrossSlot,
-		Deleted: m.Deleted(), SDKRouting: m.SDKRouting, Indexes: m.EventFormat >= event.IndexFormat,
+		Standalone: m.Standalone,
+		Deleted:    m.Deleted(), SDKRouting: m.SDKRouting, Indexes: m.EventFormat >= event.IndexFormat,
 		IndexOptions: m.EventFormat >= event.IndexOptionsFormat, FollowsPrimary: m.SentinelPeers != "",
 		MagicCode: m.MagicCode, Grown: m.LastGrowth() != nil, DefaultOff: m.DefaultOff(), OwnPassword: m.OwnPassword() != "",
 	}
