@@ -79,6 +79,7 @@ func TestRedisCluster(t *testing.T) {
 	do(t, high.Client, "SET {a}1 v|RENAME {a}1 {a}2")
 	do(t, low.Client, "FLUSHALL")
 	both(high)
+	must(t, connect(t, w.address(), 0).ClusterInfo(t.Context()).Err())
 
 	write()
 	w.importer.Kill()
@@ -117,4 +118,17 @@ func TestSlotMigrationStops(t *testing.T) {
 	}
 	w.stops("can't follow a migration of slots")
 	w.run("--cutover", 3, "migration of slots")
+}
+
+func TestSingleRedisIsReplacedByNoCluster(t *testing.T) {
+	t.Parallel()
+	s := startSource(t)
+	w := newWorld(t, s.address(), 1, 1)
+	w.start()
+	w.reached(s.Client, "reached")
+	w.cutOver()
+	got, want := connect(t, w.address(), 0).ClusterInfo(t.Context()), s.ClusterInfo(t.Context())
+	if got.String() != want.String() {
+		t.Errorf("got %v, want %v", got, want)
+	}
 }

@@ -52,6 +52,9 @@ func (im *importer) begin(ctx context.Context, rec record) error {
 	}
 	im.Say(fmt.Sprintf("importing %s into namespace %s, which refuses clients' writes; the spool is in %s",
 		im.Source.Address, im.Namespace, im.dir.Path))
+	if im.shards[0].master.Shard().Slots == "" {
+		im.makeStandalone(ctx)
+	}
 	return im.takeUsers(ctx, im.shards[0].master.Address())
 }
 
