@@ -158,12 +158,13 @@ func TestManualListsWhatIsCostlier(t *testing.T) {
 	must(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## Costs\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	for _, e := range slices.Concat(readTable(t, "commands.txt"), readTable(t, "waits.txt")) {
+	all := slices.Concat(readTable(t, "commands.txt"), readTable(t, "waits.txt"), readTable(t, "logged.txt"))
+	for _, e := range all {
 		name, _, _ := strings.Cut(e.line, " ")
 		if strings.HasPrefix(name, "JSON.") {
 			name = "JSON.*"
 		}
-		listed := e.growth == "costlier" || e.growth == "holds"
+		listed := e.growth == "costlier" || e.growth == "holds" || e.growth == "rewrites"
 		if listed && !regexp.MustCompile("`"+regexp.QuoteMeta(name)+"[` ]").MatchString(section) {
 			t.Errorf("the table of costs in redis.md lacks %s", name)
 		}

@@ -22,12 +22,14 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
+	"github.com/zankv/zankv/wal"
 )
 
 // node is a data node with one partition, whose collections have n elements.
 type node struct {
 	client *redis.Client
 	meter  meter
+	log    countedLog
 	n      int
 }
 
@@ -39,9 +41,11 @@ func startNode(t *testing.T, n int) *node {
 		return l
 	}
 	port := listen()
+	d.log.FS = wal.OS
 	opened, err := datanode.Open(t.Context(), datanode.Options{
 		ClusterID: "costs", DataDir: t.TempDir(), Advertise: "127.0.0.1", Meta: store, Tick: 20 * time.Millisecond,
 		Logger: slog.New(slog.DiscardHandler), DiskSpace: testkit.EmptyDisk, Memory: memory.Parts{RowCache: 1},
+		LogFS: &d.log,
 		Listeners: datanode.Listeners{
 			Redis: listen(), HTTP: listen(), GRPC: listen(), Raft: listen(),
 			Namespace: map[string]net.Listener{"default": port},
