@@ -66,11 +66,11 @@ func TestNotificationsOfNewerCommands(t *testing.T) {
 			{"delex a ifne 3", ""},
 			{"delex a ifeq 3", "del a"},
 			{"delex b", "del b"},
-			{"hsetex h pxat 99999999999999 fields 1 f v", "new h, hset h, hexpire h"},
-			{"hsetex h pxat 99999999999999 fields 1 f v", "hset h, hexpire h"},
+			{"hsetex h pxat 9999999999999 fields 1 f v", "new h, hset h, hexpire h"},
+			{"hsetex h pxat 9999999999999 fields 1 f v", "hset h, hexpire h"},
 			{"hsetex h keepttl fields 1 f v", "hset h"},
-			{"hpexpireat h 99999999999999 fields 1 f", "hexpire h"},
-			{"hpexpireat h 99999999999999 nx fields 1 f", ""},
+			{"hpexpireat h 9999999999999 fields 1 f", "hexpire h"},
+			{"hpexpireat h 9999999999999 nx fields 1 f", ""},
 			{"hsetex h pxat 1 fields 1 g v", "hset h, hdel h"},
 		} {
 			side.Do(commandtest.Words(step[0])...)
