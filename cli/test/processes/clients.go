@@ -33,7 +33,7 @@ func (c *Cluster) LeaderOfSlot(ctx context.Context, namespace string, slot int) 
 			if n.cmd == nil {
 				continue
 			}
-			ports, err := LeaderPorts(ctx, n.Bound(namespace), slot)
+			ports, err := LeaderPorts(ctx, n.Cluster(namespace), slot)
 			if err != nil {
 				errs = append(errs, err)
 				continue
