@@ -13,6 +13,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/store/index"
 )
@@ -48,6 +49,7 @@ func (l *leader) addIndex(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, refuse(http.StatusBadRequest, "%s", strings.TrimPrefix(err.Error(), "ERR "))
 	}
+	audit.Describe(r.Context(), map[string]any{"index": d.Name}, "")
 	return l.changeIndex(r.Context(), ns, d.Name, indexRequest{method: http.MethodPost, body: d.Code()})
 }
 

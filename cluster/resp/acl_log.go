@@ -107,6 +107,10 @@ func (d *denials) prune(backend Backend) {
 // is "toplevel", "multi" or "lua". ns may be nil.
 func (c *conn) logDenial(ns *Namespace, reason acl.Reason, context, object string) {
 	c.logDenialOf(ns, denialKind{reason, context, object, c.session.user()})
+	if reason != acl.NoCommand {
+		object = "ACL" // the audit log doesn't get the key or channel
+	}
+	c.session.recordRefusal(object, "no permission for the "+reason.String())
 }
 
 func (c *conn) logFailedLogin(ns *Namespace, user string) {

@@ -89,9 +89,19 @@ func (c *conn) ruleRefusal(spec *command.Spec, args [][]byte) (problem string) {
 	case r == nil && !needsNoRule(spec):
 		return "NOPERM " + access.ErrNoRule.Error()
 	case r != nil && r.forNode != nil && r.forNode(args) && !c.session.isOperator():
+		c.session.recordRefusal(spec.Name, "only the operator may do this")
 		return "NOPERM this concerns the whole node, and " + c.srv.opt.Guard.NoOperator().Error()
 	}
 	return ""
+}
+
+// recordRefusal writes a refused command to the audit log, without its arguments.
+func (s *session) recordRefusal(name, why string) {
+	e := audit.Entry{Who: s.author(), From: s.from, What: strings.ToUpper(strings.ReplaceAll(name, "|", " ")), Error: why}
+	if s.mu.home == "" {
+		e.Who = s.caller().Who
+	}
+	s.srv.opt.Audit.RecordLimited(e)
 }
 
 // needsNoRule is true for commands with a fixed reply, and for the variant of a command on keys that reads

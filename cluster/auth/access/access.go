@@ -45,7 +45,7 @@ type Options struct {
 	Mode func() secure.Mode
 	// Passwords returns the stored passwords of all namespaces.
 	Passwords func() []string
-	// Audit takes the changes. It may be nil.
+	// Audit takes changes and refusals. It may be nil.
 	Audit *audit.Log
 	// Log takes refusals.
 	Log func(msg string, args ...any)
@@ -62,7 +62,13 @@ type Rules struct {
 
 // New returns the rules of one process.
 func New(opts Options) *Rules {
-	return &Rules{Throttle: password.NewThrottle(opts.Log), opts: opts}
+	throttle := password.NewThrottle(opts.Log)
+	throttle.OnWrong = func(from, account string) {
+		opts.Audit.RecordLimited(audit.Entry{
+			Who: stranger, From: from, What: "login", Details: map[string]string{"for": account}, Error: "wrong password",
+		})
+	}
+	return &Rules{Throttle: throttle, opts: opts}
 }
 
 // ipOf returns a connection's address without its port, or the zero Addr if it isn't TCP.

@@ -32,6 +32,9 @@ const (
 	allRights = OpenNamespaces | AllNamespaces | Replicate | Member | Operate
 )
 
+// stranger is the Who of a caller without rights.
+const stranger = "unauthenticated client"
+
 // Caller is the other end of a connection or the sender of a request.
 type Caller struct {
 	// Who names its role and the proof of it, as in "operator by token". It holds no secret.
@@ -78,7 +81,7 @@ func (r *Rules) byAddress(ip, own netip.Addr) Caller {
 	case slices.ContainsFunc(r.opts.Allow, func(p netip.Prefix) bool { return p.Contains(ip) }):
 		c = Caller{Who: "allowed address", Rights: OpenNamespaces | Operate}
 	default:
-		return Caller{Who: "unauthenticated client"}
+		return Caller{Who: stranger}
 	}
 	switch {
 	case r.requiresTLS() || r.opts.Token != "" && !c.Has(Member):

@@ -13,8 +13,8 @@ import (
 	"github.com/zankv/zankv/cluster/auth/audit"
 )
 
-// HTTP returns a handler that passes to mux the requests that table admits, and writes the changes to the
-// audit log. It takes no changes from web pages. host is the address or name under which this process
+// HTTP returns a handler that passes to mux the requests that table admits, and writes changes and refusals
+// to the audit log. It takes no changes from web pages. host is the address or name under which this process
 // registered.
 func (r *Rules) HTTP(host string, table Table, mux *http.ServeMux) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
@@ -28,30 +28,40 @@ func (r *Rules) HTTP(host string, table Table, mux *http.ServeMux) http.Handler 
 		if err == nil && req.Method != http.MethodGet && req.Method != http.MethodHead {
 			err = foreignPage(host, req)
 		}
-		if err != nil {
-			w.Header().Set("Content-Type", "application/json")
-			w.WriteHeader(http.StatusForbidden)
-			_ = json.NewEncoder(w).Encode(map[string]string{"message": err.Error()}) // fails only if the client has gone
-			return
-		}
-		req = req.WithContext(NewContext(req.Context(), c))
-		if !rule.Changes {
-			mux.ServeHTTP(w, req)
-			return
-		}
+		var changes audit.Request
 		answer := &outcome{ResponseWriter: w}
-		mux.ServeHTTP(answer, req)
-		r.opts.Audit.Record(audit.Entry{
+		req = req.WithContext(changes.Context(NewContext(req.Context(), c)))
+		if err != nil {
+			forbid(answer, err)
+		} else {
+			mux.ServeHTTP(answer, req)
+		}
+		if !answer.refused && !rule.Changes {
+			return
+		}
+		e := audit.Entry{
 			Who: c.Who, From: c.From, What: req.Method + " " + req.URL.Path, Details: parameters(req),
 			Error: answer.failure,
-		})
+		}
+		if answer.refused {
+			r.opts.Audit.RecordLimited(e)
+		} else {
+			r.opts.Audit.Record(changes.Entries(e)...)
+		}
 	})
+}
+
+func forbid(w http.ResponseWriter, err error) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(http.StatusForbidden)
+	_ = json.NewEncoder(w).Encode(map[string]string{"message": err.Error()}) // fails only if the client has gone
 }
 
 // outcome notes the status of an answer.
 type outcome struct {
 	http.ResponseWriter
 	failure string
+	refused bool // for lack of a right or a password
 }
 
 // WriteHeader implements http.ResponseWriter.
@@ -59,6 +69,7 @@ func (o *outcome) WriteHeader(status int) {
 	if status >= http.StatusBadRequest {
 		o.failure = fmt.Sprintf("%d %s", status, http.StatusText(status))
 	}
+	o.refused = status == http.StatusUnauthorized || status == http.StatusForbidden
 	o.ResponseWriter.WriteHeader(status)
 }
 

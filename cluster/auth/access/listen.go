@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/zankv/zankv/cdc/base/secure"
+	"github.com/zankv/zankv/cluster/auth/audit"
 )
 
 // Listener returns a listener for the raft port. It drops the connections that Members doesn't admit.
@@ -44,6 +45,7 @@ func (r *Rules) member(conn net.Conn) error {
 		how = addToAllow(c)
 	}
 	r.logRefusal(c, errNoMember.Error()+"; "+how)
+	r.opts.Audit.RecordLimited(audit.Entry{Who: c.Who, From: c.From, What: "raft", Error: errNoMember.Error()})
 	return errNoMember
 }
 

@@ -60,8 +60,13 @@ func (r *Rules) mayUseAs(ctx context.Context, c Caller, ns Namespace, u User, us
 	return nil
 }
 
-// NamesUser reports whether the caller has given the name of a user.
-func (c Caller) NamesUser() bool { return c.login != nil && c.login.user != "" }
+// UserName returns the user that the caller has named, or "". It isn't checked.
+func (c Caller) UserName() string {
+	if c.login == nil {
+		return ""
+	}
+	return c.login.user
+}
 
 // broughtPassword reports whether a request has a secret that opens a namespace for reading.
 func (r *Rules) broughtPassword(ctx context.Context, c Caller, ns Namespace) bool {

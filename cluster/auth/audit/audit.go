@@ -5,6 +5,7 @@
 //  1. An entry is one line of bounded length, whatever its text holds.
 //  2. No line has a password, a token, or a URI's credentials (redact.go).
 //  3. Only the process's user can read the files. There are at most four, of 16 MiB each.
+//  4. Refused requests add short lines at a bounded rate (quota.go).
 //
 // Record syncs each line before it returns. It opens the file each time, so other programs may move the
 // file away.
@@ -50,6 +51,7 @@ type Log struct {
 	maxBytes int64
 	log      func(msg string, args ...any)
 	mu       sync.Mutex // held while a line is written
+	quota    quota
 }
 
 // Open creates the file and its directory if they are missing, and returns an error if it can't be
@@ -69,9 +71,11 @@ func Open(path string, log func(msg string, args ...any)) (*Log, error) {
 // NewStream returns a log that writes its lines to w, for a process without a directory of its own.
 func NewStream(w io.Writer) *Log { return &Log{stream: w} }
 
-// Record adds a line with the present time. If that fails, the line goes to the process's log: a full
-// disk must not stop the change that relieves it. A nil Log records nothing.
-func (l *Log) Record(e Entry) {
+// Record adds a line for each entry, with the present time. If that fails, the lines go to the process's log: a
+// full disk must not stop the change that relieves it. A nil Log records nothing.
+func (l *Log) Record(entries ...Entry) { l.write(entries, wholeEntry, 0) }
+
+func (l *Log) write(entries []Entry, most bounds, omitted int) {
 	if l == nil {
 		return
 	}
@@ -80,10 +84,13 @@ func (l *Log) Record(e Entry) {
 	var line bytes.Buffer
 	out := json.NewEncoder(&line)
 	out.SetEscapeHTML(false)
-	_ = out.Encode(struct { // strings always encode
-		Time string `json:"time"`
-		Entry
-	}{time.Now().UTC().Format("2006-01-02T15:04:05.000Z"), e.redacted()})
+	for _, e := range entries {
+		_ = out.Encode(struct { // strings always encode
+			Time string `json:"time"`
+			Entry
+			Omitted int `json:"omitted,omitempty"`
+		}{time.Now().UTC().Format("2006-01-02T15:04:05.000Z"), e.redacted(most), omitted})
+	}
 	if l.stream != nil {
 		_, _ = l.stream.Write(line.Bytes()) // the process's log goes there too, so it can't take the line
 		return

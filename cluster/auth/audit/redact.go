@@ -7,11 +7,12 @@ import (
 	"strings"
 )
 
-const (
-	hidden     = "(hidden)"
-	maxText    = 1024 // bytes of each text in an entry
-	maxDetails = 32
-)
+const hidden = "(hidden)"
+
+// bounds limit the bytes of each text in an entry, and the number of its details.
+type bounds struct{ text, details int }
+
+var wholeEntry, shortEntry = bounds{1024, 32}, bounds{128, 4}
 
 var (
 	secretName = regexp.MustCompile(`(?i)password|secret|token`)
@@ -20,10 +21,11 @@ var (
 )
 
 // redacted returns a copy of the entry that is bounded in size and has no secrets.
-func (e Entry) redacted() Entry {
+func (e Entry) redacted(most bounds) Entry {
+	clean := most.clean
 	details := map[string]string{}
 	names := slices.Sorted(maps.Keys(e.Details))
-	for _, name := range names[:min(len(names), maxDetails)] {
+	for _, name := range names[:min(len(names), most.details)] {
 		value := e.Details[name]
 		if value != "" && secretName.MatchString(name) {
 			value = hidden
@@ -33,8 +35,8 @@ func (e Entry) redacted() Entry {
 	return Entry{Who: clean(e.Who), From: clean(e.From), What: clean(e.What), Details: details, Error: clean(e.Error)}
 }
 
-// clean cuts a text to maxText bytes, and its URIs to scheme and host. file:// keeps its path.
-func clean(text string) string {
+// clean cuts a text to its bound, and its URIs to scheme and host. file:// keeps its path.
+func (most bounds) clean(text string) string {
 	text = uri.ReplaceAllStringFunc(text, func(whole string) string {
 		parts := uri.FindStringSubmatch(whole)
 		if parts[1] == "file://" {
@@ -46,8 +48,8 @@ func clean(text string) string {
 		}
 		return parts[1] + parts[2]
 	})
-	if len(text) > maxText {
-		return strings.ToValidUTF8(text[:maxText], "") + "…"
+	if len(text) > most.text {
+		return strings.ToValidUTF8(text[:most.text], "") + "…"
 	}
 	return text
 }

@@ -36,6 +36,9 @@ const (
 // The pause comes before a check, and the checks of one address take turns. A pause after a wrong
 // password wouldn't do: a guesser could take a late reply as a no, and go on over another connection.
 type Throttle struct {
+	// OnWrong is told of each wrong password. It may be nil. Set it before the first Try.
+	OnWrong func(from, account string)
+
 	log func(msg string, args ...any)
 	// debtors is the turn that all debtors share. So at most one of them competes with other
 	// clients for the slow hash.
@@ -193,6 +196,9 @@ func (t *Throttle) charge(s *source) {
 
 // report logs a wrong password, or counts it for the next line.
 func (t *Throttle) report(from, account string) {
+	if t.OnWrong != nil {
+		t.OnWrong(from, account)
+	}
 	t.mu.Lock()
 	if time.Since(t.mu.logStart) >= logPause {
 		t.mu.logStart = time.Now()

@@ -145,6 +145,7 @@ func (f *failover) open(ctx context.Context) (_ string, err error) {
 	fences, takes := map[string]nodeapi.Switch{}, map[string]nodeapi.Switch{}
 	for name, side := range f.to {
 		fence, take := primaries.Take(side, least)
+		fence.Force, take.Force = f.Force, f.Force // only the audit log reads it
 		if takes[name] = (nodeapi.Switch{Call: take}); f.from[name] != nil && leads(f.from[name]) {
 			fences[name] = nodeapi.Switch{Call: fence}
 		}

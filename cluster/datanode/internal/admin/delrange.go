@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/base/database"
+	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/resp"
@@ -60,7 +61,11 @@ func (a ranges) deleteRange(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	out := rangeOutput{w: w, lines: want.progress}
-	out.end(a.deleteFromAll(req.Context(), databases, want.keys, out.report))
+	sum, err := a.deleteFromAll(req.Context(), databases, want.keys, out.report)
+	out.end(sum, err)
+	audit.Describe(req.Context(), map[string]any{
+		"namespace": name, "start": want.keys.Start, "end": want.keys.End, "dryrun": sum.DryRun, "keys": sum.Keys,
+	}, sum.Message)
 }
 
 // deleteFromAll removes a range from one database after the other.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
@@ -120,6 +121,7 @@ func (a indexes) createIndex(req *http.Request, ns *replicas.Namespace) (any, er
 	if err != nil {
 		return nil, fmt.Errorf("%w: the body isn't the definition of an index", errIndexRequest)
 	}
+	audit.Describe(req.Context(), map[string]any{"namespace": ns.Config.Name, "index": d.Name}, "")
 	err = a.o.Front.CreateIndex(&ns.Config, d)
 	if errors.Is(err, resp.ErrIndexExists) && repeated(req) {
 		if x, failed := a.o.Front.DescribeIndex(&ns.Config, d.Name); failed != nil || bytes.Equal(x.Code(), code) {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/nodeapi"
@@ -44,6 +45,7 @@ func (a raftGroups) changeMembers(kind multiraft.ChangeKind) http.HandlerFunc {
 			nodeapi.Refuse(w, http.StatusBadRequest, fmt.Errorf("the request's body: %w", err))
 			return
 		}
+		audit.Describe(req.Context(), map[string]any{"partition": c.Partition, "node": c.Node, "replica": c.Replica}, "")
 		ctx, cancel := context.WithTimeout(req.Context(), changeWait)
 		defer cancel()
 		conf, err := a.changeGroup(ctx, kind, &c)

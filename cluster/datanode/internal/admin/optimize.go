@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/datanode/optimize"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/nodeapi"
@@ -92,6 +93,7 @@ func (a compactions) optimizeRange(w http.ResponseWriter, req *http.Request) {
 			fmt.Errorf(`the request's body: %w: want {"start_from": BASE64, "end_to": BASE64, "dryrun": false}`, err))
 		return
 	}
+	audit.Describe(req.Context(), map[string]any{"start": body.Start, "end": body.End, "dryrun": body.DryRun}, "")
 	a.optimize(w, req, "a range of ", store.KeyRows(body.Start, body.End), body.DryRun)
 }
 

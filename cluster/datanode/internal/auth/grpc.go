@@ -3,21 +3,16 @@ package auth
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strings"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed/admin/adminpb"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cluster/auth/access"
-	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/meta/remote/remotepb"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
 )
@@ -27,7 +22,7 @@ func (g *Guard) GRPC() []grpc.ServerOption {
 	return []grpc.ServerOption{grpc.UnaryInterceptor(g.guardCall), grpc.StreamInterceptor(g.guardStream)}
 }
 
-// grpcCall is a call whose sender has the rights that its method needs.
+// grpcCall is a call with its sender and its rule.
 type grpcCall struct {
 	guard  *Guard
 	ctx    context.Context // has the caller
@@ -36,28 +31,26 @@ type grpcCall struct {
 	rule   access.Rule
 }
 
-func (g *Guard) beginCall(ctx context.Context, method string) (*grpcCall, error) {
+// beginCall returns the call even if it is refused, for the audit log.
+func (g *Guard) beginCall(ctx context.Context, method string) (call *grpcCall, err error) {
 	caller := g.Rules.OfCall(ctx)
-	rule, err := g.Rules.Admit(caller, grpcRules, method)
-	if err != nil {
-		return nil, status.Error(codes.PermissionDenied, err.Error())
+	call = &grpcCall{guard: g, ctx: access.NewContext(ctx, caller), method: method, caller: caller}
+	if call.rule, err = g.Rules.Admit(caller, grpcRules, method); err != nil {
+		err = status.Error(codes.PermissionDenied, err.Error())
 	}
-	return &grpcCall{guard: g, ctx: access.NewContext(ctx, caller), method: method, caller: caller, rule: rule}, nil
+	return call, err
 }
 
 func (g *Guard) guardCall(ctx context.Context, req any, info *grpc.UnaryServerInfo,
-	handle grpc.UnaryHandler) (any, error) {
+	handle grpc.UnaryHandler) (answer any, err error) {
 	call, err := g.beginCall(ctx, info.FullMethod)
 	if err == nil {
 		err = call.admit(req)
 	}
-	if err != nil {
-		return nil, err
+	if err == nil {
+		answer, err = handle(call.ctx, req)
 	}
-	answer, err := handle(call.ctx, req)
-	if call.rule.Changes {
-		call.record(req, err)
-	}
+	call.record(req, err)
 	if list, ok := answer.(*adminpb.ListResponse); ok && err == nil {
 		call.keepVisible(list)
 	}
@@ -67,10 +60,18 @@ func (g *Guard) guardCall(ctx context.Context, req any, info *grpc.UnaryServerIn
 func (g *Guard) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo,
 	handle grpc.StreamHandler) error {
 	call, err := g.beginCall(stream.Context(), info.FullMethod)
-	if err != nil {
-		return err
+	guarded := &guardedStream{ServerStream: stream, call: call}
+	if err == nil {
+		err = handle(srv, guarded)
 	}
-	return handle(srv, &guardedStream{ServerStream: stream, call: call})
+	if isRefusal(err) {
+		e := call.entry(nil, err)
+		if name := guarded.namespace.Load(); name != nil {
+			e.Details["namespace"] = *name
+		}
+		g.o.Audit.RecordLimited(e)
+	}
+	return err
 }
 
 // guardedStream checks each message that it receives.
@@ -116,7 +117,7 @@ func (s *guardedStream) stillAdmitted() error {
 	if name == nil {
 		return nil
 	}
-	if ns := s.call.guard.o.Table.Lookup(*name); ns == nil || !s.call.caller.NamesUser() && !ns.Config.DefaultOff {
+	if ns := s.call.guard.o.Table.Lookup(*name); ns == nil || s.call.caller.UserName() == "" && !ns.Config.DefaultOff {
 		return nil
 	}
 	return s.call.mayUse(*name)
@@ -169,30 +170,4 @@ func (g *Guard) namespaceOf(m any) string {
 		return g.subjectOf(m.GetRequest()).Namespace
 	}
 	return ""
-}
-
-// record writes a change to the audit log.
-func (c *grpcCall) record(req any, err error) {
-	e := audit.Entry{Who: c.caller.Who, From: c.caller.From, What: c.method[strings.LastIndex(c.method, ".")+1:]}
-	if m, ok := req.(proto.Message); ok {
-		e.Details = map[string]string{}
-		addDetails(e.Details, m.ProtoReflect())
-	}
-	if err != nil {
-		e.Error = status.Code(err).String() // the text may repeat the request
-	}
-	c.guard.o.Audit.Record(e)
-}
-
-// addDetails adds a request's plain fields, and those of a definition in it. Bytes and lists may be data.
-func addDetails(details map[string]string, m protoreflect.Message) {
-	for field, value := range m.Range {
-		switch kind := field.Kind(); {
-		case field.IsList() || field.IsMap() || kind == protoreflect.BytesKind:
-		case kind != protoreflect.MessageKind:
-			details[string(field.Name())] = fmt.Sprint(value.Interface())
-		case field.Name() == "spec":
-			addDetails(details, value.Message())
-		}
-	}
 }

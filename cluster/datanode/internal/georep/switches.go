@@ -16,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/duration"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition/primacy"
@@ -54,7 +55,12 @@ func (s *Switches) serveHere(w http.ResponseWriter, req *http.Request) {
 			return
 		}
 	}
-	if a, ok := s.answerHere(w, req, r); ok {
+	a, ok := s.answerHere(w, req, r)
+	if !ok {
+		a.Error = "this node couldn't serve it as the leader"
+	}
+	r.audit(req.Context(), replicas.PartitionID(req.PathValue("partition")).Namespace, a.Refusal, a.Error)
+	if ok {
 		nodeapi.Reply(w, a)
 	}
 }
@@ -91,6 +97,7 @@ func (s *Switches) serve(w http.ResponseWriter, req *http.Request) {
 		})
 	}
 	_ = group.Wait() // each result carries its own error
+	auditSwitches(req.Context(), asks, all)
 	nodeapi.Reply(w, all)
 }
 

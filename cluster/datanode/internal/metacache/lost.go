@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cdc/base/wakeup"
+	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
@@ -143,6 +144,7 @@ func (k *Cache) restoreNamespace(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusBadRequest, fmt.Errorf("the request's body: %w", err))
 		return
 	}
+	audit.Describe(req.Context(), map[string]any{"namespace": name, "placements": len(others)}, "")
 	err = k.RestoreNamespace(req.Context(), saved.Settings, admin.Newest(saved.Placements, others))
 	switch {
 	case errors.Is(err, meta.ErrExists), errors.Is(err, meta.ErrStale):

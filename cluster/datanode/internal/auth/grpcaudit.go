@@ -1,0 +1,62 @@
+package auth
+
+import (
+	"fmt"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/zankv/zankv/cluster/auth/audit"
+)
+
+func isRefusal(err error) bool {
+	code := status.Code(err)
+	return code == codes.PermissionDenied || code == codes.Unauthenticated
+}
+
+// record writes a call to the audit log if it was refused or is a change.
+func (c *grpcCall) record(req any, err error) {
+	switch log := c.guard.o.Audit; {
+	case isRefusal(err):
+		log.RecordLimited(c.entry(req, err))
+	case c.rule.Changes:
+		log.Record(c.entry(req, err))
+	}
+}
+
+// entry describes a call. req may be nil.
+func (c *grpcCall) entry(req any, err error) audit.Entry {
+	e := audit.Entry{
+		Who: c.caller.Who, From: c.caller.From, What: c.method[strings.LastIndex(c.method, ".")+1:],
+		Details: map[string]string{},
+	}
+	if m, ok := req.(proto.Message); ok {
+		addDetails(e.Details, m.ProtoReflect())
+	}
+	if name := c.guard.namespaceOf(req); name != "" {
+		e.Details["namespace"] = name
+	}
+	if user := c.caller.UserName(); user != "" {
+		e.Details["user"] = user
+	}
+	if err != nil {
+		e.Error = status.Code(err).String() // the text may repeat the request
+	}
+	return e
+}
+
+// addDetails adds a request's plain fields, and those of a definition in it. Bytes and lists may be data.
+func addDetails(details map[string]string, m protoreflect.Message) {
+	for field, value := range m.Range {
+		switch kind := field.Kind(); {
+		case field.IsList() || field.IsMap() || kind == protoreflect.BytesKind:
+		case kind != protoreflect.MessageKind:
+			details[string(field.Name())] = fmt.Sprint(value.Interface())
+		case field.Name() == "spec":
+			addDetails(details, value.Message())
+		}
+	}
+}
