@@ -393,6 +393,9 @@ const (
 	// OwnSeal stops a partition while its namespace grows. cluster/store (seal.go) draws its Value. The entry needs
 	// GrowthFormat.
 	OwnSeal OwnKind = 25
+	// OwnConsumerOwner names who registered the OwnConsumer with the same ID. It means nothing without that row.
+	// Only the leader reads it, so earlier releases can store it and need no new format.
+	OwnConsumerOwner OwnKind = 26
 )
 
 // OwnChange puts (or, with an empty Value, removes) one of the partition's own rows.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/event"
@@ -95,14 +97,19 @@ func (c *Consumers) Remove(ctx context.Context, namespace string, partition uint
 
 func (c *Consumers) set(ctx context.Context, req *feedpb.SetConsumerRequest) (Consumer, error) {
 	var found Consumer
+	var refusal error
 	err := c.atLeader(ctx, req.Namespace, req.Partition, func(ctx context.Context, to feedpb.FeedClient) error {
 		resp, err := to.SetConsumer(ctx, req)
+		if status.Code(err) == codes.PermissionDenied { // the client would repeat it until ctx ends
+			refusal = err
+			return nil
+		}
 		if err == nil && resp.Consumer != nil {
 			found = resp.Consumer.Event()
 		}
 		return err
 	})
-	return found, err
+	return found, cmp.Or(err, refusal)
 }
 
 // List returns a partition's consumers in the order of their ids.

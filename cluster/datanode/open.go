@@ -137,7 +137,7 @@ func (n *Node) openStreams() (err error) {
 		Meta: n.known, Table: n.table, Space: n.space, Latency: n.latency, Guard: o.Guard, Dial: o.Dial,
 		Changefeeds: o.Changefeeds, MemoryBytes: o.Memory.Changefeeds, Logger: o.Logger,
 		Sessions: n.auth.Sessions(), IsOperator: n.auth.IsOperator,
-		MayUse: n.auth.MayUse,
+		MayUse: n.auth.MayUse, Holder: n.auth.Holder,
 	})
 	if err != nil {
 		return fmt.Errorf("changefeeds: %w", err)

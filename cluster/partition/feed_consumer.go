@@ -32,27 +32,32 @@ const maxConsumers = 256
 // removes the consumer. A position beyond the log is refused with ErrAhead, because the consumer
 // must have read another log.
 func (r *Replica) SetConsumer(ctx context.Context, id string, position event.Position) error {
-	return r.changeConsumer(ctx, id, func(l *lane, req *command.Request) error {
-		return r.lead.proposeConsumer(l, req, id, position)
-	})
+	return r.ChangeConsumer(ctx, ConsumerChange{ID: id, Position: position, Back: true})
 }
 
 // MoveConsumer is SetConsumer for reports of progress, which may arrive late or repeat earlier
 // ones. It ignores a move backward, and a move that passes no event.
 func (r *Replica) MoveConsumer(ctx context.Context, id string, position event.Position) error {
-	return r.changeConsumer(ctx, id, func(l *lane, req *command.Request) error {
-		return r.lead.moveConsumer(l, req, id, position)
-	})
+	return r.ChangeConsumer(ctx, ConsumerChange{ID: id, Position: position})
 }
 
-func (r *Replica) changeConsumer(ctx context.Context, id string, change func(*lane, *command.Request) error) error {
+// ConsumerChange is a call of MoveConsumer, or with Back of SetConsumer.
+type ConsumerChange struct {
+	ID       string
+	Position event.Position
+	Back     bool
+	By       Holder
+}
+
+// ChangeConsumer makes a change on somebody's behalf. It fails with ErrNotOwner if the consumer isn't theirs.
+func (r *Replica) ChangeConsumer(ctx context.Context, c ConsumerChange) error {
 	err := r.runTask(ctx, &task{spec: writeTask, run: func(l *lane, req *command.Request) {
-		if err := change(l, req); err != nil {
+		if err := r.lead.changeConsumer(l, req, c); err != nil {
 			r.lead.refuseTask(l, req, err)
 		}
 	}})
 	if err != nil {
-		return fmt.Errorf("partition %s: consumer %s: %w", r.name, id, err)
+		return fmt.Errorf("partition %s: consumer %s: %w", r.name, c.ID, err)
 	}
 	return nil
 }
@@ -60,23 +65,37 @@ func (r *Replica) changeConsumer(ctx context.Context, id string, change func(*la
 // consumerMove is a consumer's new position in a batch that isn't settled.
 type consumerMove struct {
 	position event.Position
+	owner    string
 	batch    *batch
 }
 
-// moveConsumer proposes a move if it gains something. Otherwise its answer waits for the consumer's
+// changeConsumer proposes a move if it gains something. Otherwise its answer waits for the consumer's
 // previous move, if that is still in flight, because the caller may rely on the reported position.
-func (ld *leader) moveConsumer(l *lane, req *command.Request, id string, position event.Position) error {
-	at, moving := ld.flights.moves[id]
+func (ld *leader) changeConsumer(l *lane, req *command.Request, c ConsumerChange) (err error) {
+	at, moving := ld.flights.moves[c.ID]
 	if !moving {
-		stands, err := ld.applier.consumerAt(id)
-		if err != nil {
+		if at.position, err = ld.applier.consumerAt(c.ID); err != nil {
 			return err
 		}
-		at.position = stands
+		if at.owner, err = ld.applier.consumerOwner(c.ID); err != nil {
+			return err
+		}
 	}
+	owner, err := c.ownerAfter(at)
 	switch {
-	case position.IsZero() != at.position.IsZero(), ld.applier.gains(at.position, position):
-		return ld.proposeConsumer(l, req, id, position)
+	case err != nil:
+		return err
+	case c.Back, c.Position.IsZero() != at.position.IsZero(), ld.applier.gains(at.position, c.Position):
+		b := ld.evaluator.openBatch()
+		if err := ld.proposer.putConsumer(b, c.ID, c.Position); err != nil {
+			return err
+		}
+		if owner != at.owner {
+			b.Put(event.OwnChange{Kind: event.OwnConsumerOwner, ID: []byte(c.ID), Value: []byte(owner)})
+		}
+		ld.flights.moves[c.ID] = consumerMove{position: c.Position, owner: owner, batch: b}
+		ld.proposer.answerWithBatch(l, req, b)
+		return nil
 	case moving:
 		at.batch.answers = append(at.batch.answers, answer{lane: l, req: req})
 		l.last = at.batch
@@ -109,16 +128,7 @@ func (a *applier) consumerAt(id string) (event.Position, error) {
 	return position, nil
 }
 
-// proposeConsumer adds the change of a consumer's row to the open batch.
-func (ld *leader) proposeConsumer(l *lane, req *command.Request, id string, position event.Position) error {
-	b := ld.evaluator.openBatch()
-	if err := ld.proposer.putConsumer(b, id, position); err != nil {
-		return err
-	}
-	ld.proposer.answerWithBatch(l, req, b)
-	return nil
-}
-
+// putConsumer adds the change of a consumer's row to a batch.
 func (p *proposer) putConsumer(b *batch, id string, position event.Position) error {
 	change := event.OwnChange{Kind: event.OwnConsumer, ID: []byte(id)}
 	if !position.IsZero() {

@@ -68,6 +68,13 @@ func (c Caller) UserName() string {
 	return c.login.user
 }
 
+// UserIn returns the ACL user as whom the caller uses a namespace, or nil. Only a successful MayUse has checked
+// its password.
+func (c Caller) UserIn(ns Namespace) User {
+	u, _ := c.login.userIn(ns)
+	return u
+}
+
 // broughtPassword reports whether a request has a secret that opens a namespace for reading.
 func (r *Rules) broughtPassword(ctx context.Context, c Caller, ns Namespace) bool {
 	if u, named := c.login.userIn(ns); named {

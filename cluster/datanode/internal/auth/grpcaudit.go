@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/zankv/zankv/cdc/feed/feedpb"
 	"github.com/zankv/zankv/cluster/auth/audit"
 )
 
@@ -17,12 +18,20 @@ func isRefusal(err error) bool {
 	return code == codes.PermissionDenied || code == codes.Unauthenticated
 }
 
-// record writes a call to the audit log if it was refused or is a change.
+func removesHold(req any) bool {
+	hold, ok := req.(*feedpb.SetConsumerRequest)
+	return ok && hold.Position.Event().IsZero()
+}
+
+// record writes a call to the audit log if it was refused or is a change. A reader must not be able to flood
+// the log by removing its own consumer again and again.
 func (c *grpcCall) record(req any, err error) {
+	hold, _ := req.(*feedpb.SetConsumerRequest)
+	removes := removesHold(req)
 	switch log := c.guard.o.Audit; {
-	case isRefusal(err):
+	case isRefusal(err), removes && c.guard.holderOf(c.caller, hold.Namespace).Confined:
 		log.RecordLimited(c.entry(req, err))
-	case c.rule.Changes:
+	case c.rule.Changes, removes:
 		log.Record(c.entry(req, err))
 	}
 }
@@ -35,6 +44,9 @@ func (c *grpcCall) entry(req any, err error) audit.Entry {
 	}
 	if m, ok := req.(proto.Message); ok {
 		addDetails(e.Details, m.ProtoReflect())
+	}
+	if removesHold(req) {
+		e.What += " (remove)"
 	}
 	if name := c.guard.namespaceOf(req); name != "" {
 		e.Details["namespace"] = name

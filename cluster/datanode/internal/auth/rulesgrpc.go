@@ -31,7 +31,7 @@ var grpcRules = access.Table{
 	"/zankv.feed.v1.Feed/Partitions":  sends,
 	"/zankv.feed.v1.Feed/Status":      sends,
 	"/zankv.feed.v1.Feed/Snapshot":    sends,
-	"/zankv.feed.v1.Feed/SetConsumer": sends, // readers move their positions all the time
+	"/zankv.feed.v1.Feed/SetConsumer": sends, // holds.go says whose
 	"/zankv.feed.v1.Feed/Consumers":   sends,
 
 	"/zankv.replay.v1.Replay/Topology":     sends,

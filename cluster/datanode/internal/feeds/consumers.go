@@ -1,6 +1,7 @@
 package feeds
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 )
@@ -46,7 +48,8 @@ func (sv *Service) setConsumer(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusBadRequest, err)
 		return
 	}
-	switch err := r.SetConsumer(req.Context(), id, position); {
+	change := partition.ConsumerChange{ID: id, Position: position, Back: true}
+	switch err := sv.changeConsumer(req.Context(), r, change); {
 	case errors.Is(err, partition.ErrNotLeader):
 		nodeapi.Refuse(w, http.StatusMisdirectedRequest, err)
 	case errors.Is(err, partition.ErrAhead):
@@ -58,6 +61,14 @@ func (sv *Service) setConsumer(w http.ResponseWriter, req *http.Request) {
 	default:
 		nodeapi.Reply(w, map[string]string{"partition": r.Name(), "id": id, "position": text})
 	}
+}
+
+// changeConsumer makes a change on behalf of the request in ctx.
+func (sv *Service) changeConsumer(ctx context.Context, r *partition.Replica, c partition.ConsumerChange) (err error) {
+	if c.By, err = sv.o.Holder(ctx, replicas.PartitionID(r.Name()).Namespace, c.ID); err != nil {
+		return err
+	}
+	return r.ChangeConsumer(ctx, c)
 }
 
 var (

@@ -222,12 +222,10 @@ func (s source) Holding() (feed.Holding, error) {
 
 // MoveConsumer implements feed.ConsumerSource.
 func (s source) MoveConsumer(ctx context.Context, id string, position event.Position, back bool) error {
-	move := s.Replica.MoveConsumer
-	if back {
-		move = s.SetConsumer
-	}
-	err := move(ctx, id, position)
+	err := s.feeds.changeConsumer(ctx, s.Replica, partition.ConsumerChange{ID: id, Position: position, Back: back})
 	switch {
+	case errors.Is(err, partition.ErrNotOwner):
+		return status.Error(codes.PermissionDenied, err.Error())
 	case errors.Is(err, partition.ErrNotLeader):
 		return fmt.Errorf("%w: %w", feed.ErrNotLeader, err)
 	case errors.Is(err, partition.ErrAhead):

@@ -18,6 +18,7 @@ import (
 	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/remote"
+	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/resp/psync"
 )
 
@@ -56,6 +57,8 @@ type Options struct {
 	// IsOperator reports whether a gRPC call comes from the operator.
 	IsOperator func(context.Context) bool
 	MayUse     func(ctx context.Context, namespace string) error // see admin.Options
+	// Holder says on whose behalf a request changes a consumer, or why it may not.
+	Holder func(ctx context.Context, namespace, consumer string) (partition.Holder, error)
 }
 
 // Service serves a node's change stream.
