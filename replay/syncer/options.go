@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -17,6 +18,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
+	"github.com/zankv/zankv/replay"
 )
 
 // Options configure a Syncer. Source and Target are required.
@@ -146,4 +148,16 @@ func shortID(id string) string {
 	sum := sha256.Sum256([]byte(id))
 	digest := hex.EncodeToString(sum[:8])
 	return id[:changefeed.MaxID-len(digest)-1] + "-" + digest
+}
+
+// confine returns the definition and the gRPC options with which this process runs a link. Any other syncer can
+// change the link's addresses, so the secrets go only to those in Target, and to the nodes that these name.
+func (o *Options) confine(spec changefeed.Spec) (changefeed.Spec, []grpc.DialOption) {
+	c, err := replay.ParseURI(spec.SinkURI)
+	if err != nil || !slices.ContainsFunc(c.Nodes, func(n string) bool { return slices.Contains(o.Target, n) }) {
+		return spec, append(o.toTarget(), direct.WithoutSecrets())
+	}
+	_, rest, _ := strings.Cut(spec.SinkURI, "://")
+	spec.SinkURI = replay.Scheme + "://" + strings.Join(o.Target, ",") + rest[strings.IndexAny(rest+"/", "/?"):]
+	return spec, o.toTarget()
 }

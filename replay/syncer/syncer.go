@@ -183,8 +183,9 @@ func (s *Syncer) id(namespace string) string {
 }
 
 func (s *Syncer) openSink(spec *changefeed.Spec) (changefeed.Sink, error) {
-	sink, err := replay.Open(spec, replay.Options{
-		Confirm: s.source, Dial: s.o.toTarget(), Logger: s.log, BesideTarget: s.besideTarget && s.o.Compression == nil,
+	own, dial := s.o.confine(*spec)
+	sink, err := replay.Open(&own, replay.Options{
+		Confirm: s.source, Dial: dial, Logger: s.log, BesideTarget: s.besideTarget && s.o.Compression == nil,
 	})
 	if err != nil {
 		return nil, err

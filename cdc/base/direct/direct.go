@@ -53,6 +53,15 @@ func HTTP(idle int, dial Dial) *http.Client {
 	}
 }
 
+// TLSOnly returns a Dial with the network and the TLS of ctx. Like every Dial, it sends no token.
+func TLSOnly(ctx context.Context) Dial {
+	c, err := CredentialsOf(ctx)
+	if err != nil {
+		return func(context.Context, string) (net.Conn, error) { return nil, err }
+	}
+	return Dial(c.Dial).On(ctx)
+}
+
 func dialWithCredentials(ctx context.Context, address string) (net.Conn, error) {
 	c, err := CredentialsOf(ctx)
 	if err != nil {

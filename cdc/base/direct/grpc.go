@@ -27,6 +27,8 @@ func GRPC(address string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 			if !strings.Contains(address, "/") {
 				target = "passthrough:///" + address // a Dial with TLS needs the name, not its IP address
 			}
+		case noSecrets:
+			l.anonymous = true
 		case credentialsOption:
 			l.credentials.Store(o.credentials)
 		}
@@ -39,7 +41,7 @@ func GRPC(address string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if login != (Login{}) {
+	if login != (Login{}) && !l.anonymous {
 		own = append(own, grpc.WithPerRPCCredentials(login))
 	}
 	return grpc.NewClient(target, append(own, opts...)...)
@@ -70,6 +72,7 @@ type line struct {
 	address                          string
 	credentials                      atomic.Pointer[Credentials]
 	network                          atomic.Pointer[Dial] // that of the first call
+	anonymous                        bool                 // see WithoutSecrets
 }
 
 func (l *line) dial(ctx context.Context, address string) (net.Conn, error) {
@@ -116,7 +119,7 @@ func (l *line) withToken(ctx context.Context) (context.Context, error) {
 	if err != nil {
 		return nil, err
 	}
-	if token := c.tokenFor(l.address); token != "" {
+	if token := c.tokenFor(l.address); token != "" && !l.anonymous {
 		ctx = metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+token)
 	}
 	return ctx, nil

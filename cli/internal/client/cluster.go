@@ -45,11 +45,20 @@ type Cluster struct {
 // first call. The caller must close it.
 func Dial(nodes []string) *Cluster { return DialThrough(nil, nodes) }
 
+// DialLinked is Dial for addresses that a cluster has stored, and the user hasn't typed. It sends no secrets unless
+// direct.Entrusted allows it. That doesn't extend to Redis, or to other clients that are made from Nodes.
+func DialLinked(ctx context.Context, nodes []string) *Cluster {
+	if direct.Entrusted(ctx, nodes) {
+		return Dial(nodes)
+	}
+	return DialThrough(direct.TLSOnly(ctx), nodes, direct.WithoutSecrets())
+}
+
 // DialThrough is Dial for another network than TCP.
-func DialThrough(dial direct.Dial, nodes []string) *Cluster {
+func DialThrough(dial direct.Dial, nodes []string, options ...grpc.DialOption) *Cluster {
 	return &Cluster{nodes: client.New(client.Options{
 		Dial: dial, Nodes: nodes, AskWithin: askWithin, Patience: leaderWithin,
-		GRPC: []grpc.DialOption{grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer))},
+		GRPC: append(options, grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer))),
 	})}
 }
 

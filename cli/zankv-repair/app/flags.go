@@ -39,7 +39,7 @@ func clusterFlag(value, of string) cli.Flag {
 }
 
 func kafkaFlag() cli.Flag {
-	return &cli.StringSliceFlag{Name: "kafka", DefaultText: "that of the link's consumer",
+	return &cli.StringSliceFlag{Name: "kafka", DefaultText: "that of the link's consumer, if it has no login",
 		Usage: "`URI` with which this machine reads the topic of a link through Kafka; separate several with " +
 			"spaces"}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/client"
@@ -274,7 +275,7 @@ func otherNodes(ctx context.Context, c *cli.Context, row *client.Row, log *confl
 	}
 	all, _ := links.ListFeeds(ctx, log.Cluster, log.Namespace) // without them, the nodes are unknown
 	nodes := links.NodesOf(all, log.Namespace, source(row))
-	if len(nodes) > 0 {
+	if len(nodes) > 0 && direct.Entrusted(ctx, nodes) {
 		other := client.Dial(nodes)
 		defer other.Close()
 		if links.ReadOther(ctx, other, source(row), []string{log.Namespace}) != nil {

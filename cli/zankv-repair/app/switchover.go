@@ -147,7 +147,7 @@ func failoverCommand() *cli.Command {
    open    close what answers of the other cluster, and let clients write to --to
 
 With --changefeeds, the step take-over then creates the dead cluster's Kafka changefeeds in --to. Each continues
-its topic with a snapshot.
+its topic with a snapshot. One that logs in to Kafka needs its URI in --kafka.
 
 When the dead cluster is back, run failback. If the command ends early, run it again on any
 machine.

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
@@ -64,6 +66,7 @@ func (p *peers) readKey(cluster, namespace string, key []byte) *comparepb.State 
 	if p.mu.clients[cluster] == nil {
 		p.mu.clients[cluster] = client.New(client.Options{
 			Nodes: client.Split(nodes), Dial: p.dial, AskWithin: peerWithin, Patience: time.Second,
+			GRPC: []grpc.DialOption{direct.WithoutSecrets()},
 		})
 	}
 	c := p.mu.clients[cluster]

@@ -41,8 +41,9 @@ func (e Exam) Run(ctx context.Context) (Report, error) {
 	if err == nil {
 		report.otherLogs(ctx, cluster, e.leavesOut)
 	}
-	report.Links(ctx, cluster, all, time.Now(), client.Dial)
-	report.Primaries(ctx, cluster, all, time.Now(), &Peers{ctx, client.Dial})
+	linked := func(nodes []string) *client.Cluster { return client.DialLinked(ctx, nodes) }
+	report.Links(ctx, cluster, all, time.Now(), linked)
+	report.Primaries(ctx, cluster, all, time.Now(), &Peers{ctx, linked})
 	err = report.Cluster(ctx, cluster, err)
 	report.Findings = slices.DeleteFunc(report.Findings, func(f Finding) bool { return e.leavesOut(f.Namespace) })
 	report.add(nil)
@@ -59,7 +60,9 @@ type ForConsole struct{ peers *Peers }
 
 // WithPeers implements console.FarDoctor.
 func (ForConsole) WithPeers(ctx context.Context, dial direct.Dial) console.Doctor {
-	return ForConsole{&Peers{ctx, func(nodes []string) *client.Cluster { return client.DialThrough(dial, nodes) }}}
+	return ForConsole{&Peers{ctx, func(nodes []string) *client.Cluster {
+		return client.DialThrough(dial, nodes, direct.WithoutSecrets())
+	}}}
 }
 
 // Problems implements console.Doctor.

@@ -32,7 +32,7 @@ const (
 
 // Peers reaches other clusters.
 type Peers struct {
-	// Context is for all calls to them. It has no token of this cluster, unless the operator gave it for both.
+	// Context is for all calls to them. Dial decides which of its secrets they get.
 	Context context.Context
 	Dial    func(nodes []string) *client.Cluster
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed"
 	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cli/internal/cdc/succession"
@@ -51,6 +52,9 @@ func (l namespaceLinks) lacks(ctx context.Context, c *client.Cluster, dialTarget
 		theirs, noted, err := l.readProfile(ctx, target)
 		target.Close()
 		if err != nil {
+			if !direct.Entrusted(ctx, target.Nodes()) {
+				err = fmt.Errorf("%w (%s)", err, direct.EntrustAdvice)
+			}
 			found = append(found, l.uncompared(peer.Cluster, err)...)
 		} else {
 			found = append(found, l.compare(own, theirs, noted[own.Cluster], now)...)

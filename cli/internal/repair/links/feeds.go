@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	clusterclient "github.com/zankv/zankv/cdc/client"
-	"github.com/zankv/zankv/cdc/client/replaypb"
-
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
+	clusterclient "github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/replay/syncer"
 )
@@ -55,6 +55,9 @@ func Leads(ctx context.Context, spec *changefeed.Spec, to *replaypb.TopologyResp
 	for _, n := range to.Nodes {
 		known[n.Grpc] = true
 	}
+	if nodes := Target(spec.SinkURI); NamedFor(spec, to.Cluster) && !direct.Entrusted(ctx, nodes) {
+		return true // its nodes may not answer without the secrets
+	}
 	return !forAnother(spec, to.Cluster) && leads(ctx, spec.SinkURI, known, to.Cluster)
 }
 
@@ -84,7 +87,7 @@ func leads(ctx context.Context, uri string, known map[string]bool, id string) bo
 	if len(all) == 0 {
 		return false
 	}
-	c := client.Dial(all)
+	c := client.DialLinked(ctx, all)
 	defer c.Close()
 	top, err := c.Topology(ctx, "")
 	return err == nil && top.Cluster == id

@@ -2,6 +2,7 @@ package links
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cdc/event/library"
+	"github.com/zankv/zankv/cdc/kafka"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
@@ -76,14 +78,13 @@ func (t *Topics) Inspect(ctx context.Context, link viakafka.Link) (*viakafka.Con
 	if before, ok := t.read[link.Topic]; ok {
 		return before.contents, before.err
 	}
-	for _, uri := range t.URIs {
-		if path, _, _ := strings.Cut(uri, "?"); strings.HasSuffix(path, "/"+link.Topic) {
-			link.URI = uri
-		}
-	}
 	ctx, cancel := context.WithTimeout(ctx, inspectWithin)
 	defer cancel()
-	c, err := viakafka.Inspect(ctx, link.URI)
+	var c *viakafka.Contents
+	uri, err := t.uriOf(link)
+	if err == nil {
+		c, err = viakafka.Inspect(ctx, uri)
+	}
 	if err == nil && c.Source != link.Source {
 		err = fmt.Errorf("it belongs to cluster %s", c.Source)
 	}
@@ -95,6 +96,21 @@ func (t *Topics) Inspect(ctx context.Context, link viakafka.Link) (*viakafka.Con
 	}
 	t.read[link.Topic] = inspected{c, err}
 	return c, err
+}
+
+// uriOf returns the URI with which this machine reads a link's topic. A syncer has chosen the link's brokers, and
+// the files and variables that they get. So the link's own URI serves only if it names no secret.
+func (t *Topics) uriOf(link viakafka.Link) (string, error) {
+	for _, uri := range slices.Backward(t.URIs) {
+		if path, _, _ := strings.Cut(uri, "?"); strings.HasSuffix(path, "/"+link.Topic) {
+			return uri, nil
+		}
+	}
+	c, err := kafka.ParseURI(link.URI)
+	if err == nil && c.UsesSecrets() {
+		err = errors.New("the link logs in with a secret of the syncer's machine, and --kafka has no URI for it")
+	}
+	return link.URI, err
 }
 
 // Unapplied describes the changes of a namespace that a topic holds and a cluster lacks.

@@ -54,7 +54,7 @@ func Others(ctx context.Context, l Link, namespaces []string) (map[string][]prim
 			}
 		}
 		if len(nodes[id]) > 0 {
-			c := client.Dial(nodes[id])
+			c := client.DialLinked(ctx, nodes[id])
 			read[id] = ReadOther(ctx, c, id, shared)
 			c.Close()
 		}

@@ -15,7 +15,7 @@ func (s *survey) followSwitches(ctx context.Context) error {
 			if sw == nil || s.find(sw.To.Cluster) != nil || len(sw.Nodes) == 0 || s.tried[sw.Nodes[0]] {
 				continue
 			}
-			if _, err := s.ask(ctx, sw.Nodes...); err != nil {
+			if err := s.askLinked(ctx, sw.Nodes); err != nil {
 				return err
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/zankv/zankv/cdc/base/database"
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/client"
@@ -88,6 +89,14 @@ func (s *survey) ask(ctx context.Context, nodes ...string) (answers bool, err er
 	return true, nil
 }
 
+// askLinked is ask for nodes that a cluster has named. It leaves them out if they must not get the user's secrets.
+func (s *survey) askLinked(ctx context.Context, nodes []string) (err error) {
+	if direct.Entrusted(ctx, nodes) {
+		_, err = s.ask(ctx, nodes...)
+	}
+	return err
+}
+
 func unknown(side *primacy.Side) bool { return !side.Known() }
 
 // ids returns the clusters that answer, and those that they know of.
@@ -113,7 +122,7 @@ func (s *survey) follow(ctx context.Context) error {
 			if err != nil || slices.ContainsFunc(c.Nodes, func(node string) bool { return s.tried[node] }) {
 				continue
 			}
-			if _, err := s.ask(ctx, c.Nodes...); err != nil {
+			if err := s.askLinked(ctx, c.Nodes); err != nil {
 				return err
 			}
 		}

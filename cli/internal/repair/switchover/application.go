@@ -38,12 +38,16 @@ type profiles struct {
 
 func (p *profiles) lack() *profile.Lack { return profile.Compare(p.namespace, p.from, p.to, p.noted) }
 
-// add compares a namespace.
-func (a *Application) add(p *profiles, warn func(format string, args ...any)) {
+// add compares a namespace. kafka is Options.Kafka.
+func (a *Application) add(p *profiles, kafka []string, warn func(format string, args ...any)) {
 	a.Generation = max(a.Generation, p.from.Number, p.to.Number)
 	lack := p.lack()
 	if a.Changefeeds {
 		moves, stays := succession.Plan(p.from, p.to)
+		if p.from == p.noted {
+			confirmed, others := succession.Confirm(moves, p.to, kafka)
+			moves, stays = confirmed, append(stays, others...)
+		}
 		a.Moves = append(a.Moves, moves...)
 		for _, s := range stays {
 			warn("%s", s)
@@ -100,7 +104,7 @@ func checkApplication(ctx context.Context, r *run) error {
 		case err != nil && !errors.Is(err, profile.ErrOlder):
 			return client.Wrong("the users, settings and changefeeds of "+ns, err)
 		case err == nil && p.from != nil:
-			a.add(p, r.warn)
+			a.add(p, r.Kafka, r.warn)
 			continue
 		case err == nil:
 			a.Generation = max(a.Generation, p.to.Number)

@@ -105,7 +105,8 @@ type Options struct {
 	// Timeout limits a planned switch, except for the comparison before clients are shut out; 0: no
 	// limit.
 	Timeout time.Duration
-	// Kafka has URIs that replace those of links with the same topic, for a failover.
+	// Kafka has URIs that replace those of links with the same topic, for a failover. They also confirm the logins
+	// of the changefeeds that it moves.
 	Kafka []string
 	// Commands completes the commands in the report of a failover. It may be nil.
 	Commands func(text string) string
