@@ -1,6 +1,7 @@
 package succession
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/zankv/zankv/cdc/kafka"
@@ -22,8 +23,8 @@ func Confirm(reported []Move, to *profile.Profile, uris []string) (moves []Move,
 			moves = append(moves, m)
 			continue
 		}
-		stays = append(stays, Stay{m.Spec.ID, true, "it logs in with the nodes' secrets, and only the link has " +
-			"reported its brokers: repeat the command with the changefeed's URI in --kafka"})
+		stays = append(stays, Stay{m.Spec.ID, true, fmt.Sprintf("only the link has reported its URI, %.500q, "+
+			"with which the nodes would read and send a secret", m.Spec.SinkURI)})
 	}
 	return moves, stays
 }

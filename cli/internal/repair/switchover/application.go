@@ -38,19 +38,23 @@ type profiles struct {
 
 func (p *profiles) lack() *profile.Lack { return profile.Compare(p.namespace, p.from, p.to, p.noted) }
 
-// add compares a namespace. kafka is Options.Kafka.
-func (a *Application) add(p *profiles, kafka []string, warn func(format string, args ...any)) {
+// add compares a namespace. It refuses changefeeds whose logins only a link has reported.
+func (a *Application) add(p *profiles, r *run) error {
 	a.Generation = max(a.Generation, p.from.Number, p.to.Number)
 	lack := p.lack()
 	if a.Changefeeds {
 		moves, stays := succession.Plan(p.from, p.to)
 		if p.from == p.noted {
-			confirmed, others := succession.Confirm(moves, p.to, kafka)
+			confirmed, others := succession.Confirm(moves, p.to, r.Kafka)
+			if len(others) > 0 && !r.Force {
+				return failure.New(failure.Refused, "give the changefeed's URI in --kafka; --force leaves it behind",
+					"%s", others[0])
+			}
 			moves, stays = confirmed, append(stays, others...)
 		}
 		a.Moves = append(a.Moves, moves...)
 		for _, s := range stays {
-			warn("%s", s)
+			r.warn("%s", s)
 			if s.Kafka {
 				a.Staying = append(a.Staying, s.String())
 			}
@@ -62,8 +66,9 @@ func (a *Application) add(p *profiles, kafka []string, warn func(format string, 
 	}
 	if lack != nil {
 		a.Lacks = append(a.Lacks, lack)
-		warn("%s. To do: %s", lack, lack.Action)
+		r.warn("%s. To do: %s", lack, lack.Action)
 	}
+	return nil
 }
 
 // options returns those that commands for the way back need: of a link, and of a switch.
@@ -104,7 +109,9 @@ func checkApplication(ctx context.Context, r *run) error {
 		case err != nil && !errors.Is(err, profile.ErrOlder):
 			return client.Wrong("the users, settings and changefeeds of "+ns, err)
 		case err == nil && p.from != nil:
-			a.add(p, r.Kafka, r.warn)
+			if err := a.add(p, r); err != nil {
+				return err
+			}
 			continue
 		case err == nil:
 			a.Generation = max(a.Generation, p.to.Number)
