@@ -65,7 +65,7 @@ func folderAt(ctx context.Context, at string) (folder, error) {
 
 func inBucket(ctx context.Context, b *s3.Bucket) folder {
 	at := b.Location()
-	at.Endpoint, at.Region, at.PathStyle = "", "", "" // a name follows the path
+	at = s3.Location{Bucket: at.Bucket, Prefix: at.Prefix} // a name follows the path
 	return folder{fs: objects{ctx, b}, path: at.String()}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"github.com/zankv/zankv/cdc/base/wait"
 )
@@ -35,6 +36,7 @@ type Bucket struct {
 	at     Location
 	client *minio.Core
 	first  *minio.Core
+	sse    encrypt.ServerSide // may be nil
 }
 
 // Open returns the bucket of a location. It sends nothing. Requests will be repeated for the time
@@ -67,6 +69,9 @@ func Open(at Location, patience time.Duration) (*Bucket, error) {
 		}
 	}
 	b := &Bucket{at: at}
+	if b.sse, err = at.encryption(); err != nil {
+		return nil, err
+	}
 	if b.client, err = minio.NewCore(u.Host, o); err != nil {
 		return nil, fmt.Errorf("%s: %w", at, err)
 	}
@@ -159,6 +164,7 @@ func (b *Bucket) tryCreate(ctx context.Context, name string, content []byte) err
 	ctx, cancel := limitStalls(ctx)
 	defer cancel()
 	o := minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, DisableContentSha256: len(content) == 0}
+	o.ServerSideEncryption = b.sse
 	o.SetMatchETagExcept("*")
 	_, err := b.client.Client.PutObject(ctx, b.at.Bucket, b.key(name), bytes.NewReader(content), int64(len(content)), o)
 	if err = b.explain(ctx, err, "write", name); !errors.Is(err, fs.ErrExist) {
@@ -184,6 +190,7 @@ func (b *Bucket) put(ctx context.Context, name string, content io.Reader, size i
 	defer cancel()
 	o.SendContentMd5, o.PartSize, o.ConcurrentStreamParts = true, partBytes, true
 	o.DisableContentSha256 = size == 0 // the library would sign an empty content in a way that sends some bytes
+	o.ServerSideEncryption = b.sse
 	sent := size
 	if size > partBytes {
 		// Without a size, the library sends each part with its checksum.

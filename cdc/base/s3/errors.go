@@ -63,6 +63,9 @@ func (b *Bucket) explain(ctx context.Context, err error, do, name string) error 
 		e.Why, e.Final = "there is no bucket "+b.at.Bucket, true
 	case minio.AccessDenied, "AllAccessDisabled":
 		e.Why, e.Final, e.Err = "the credentials have no permission for that", true, fs.ErrPermission
+		if do == "write" && b.sse == nil {
+			e.Why += ", or the bucket demands the option sse"
+		}
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "ExpiredToken":
 		e.Why, e.Final = fmt.Sprintf("the server refuses the credentials (%s)", answer.Code), true
 	}

@@ -29,6 +29,17 @@ type Location struct {
 	// PathStyle is "true" if requests have the bucket in the path, and "false" if they have it in
 	// the host's name. If it is empty, the latter is for Amazon's servers.
 	PathStyle string
+	// SSE is the server-side encryption that each write asks for: AES256 or aws:kms. If it is empty, the
+	// bucket's default applies. KMSKey is the id, alias or ARN of the key for aws:kms, or empty.
+	SSE, KMSKey string
+}
+
+// options returns the fields that a URI's options set, by their names.
+func (l *Location) options() map[string]*string {
+	return map[string]*string{
+		"endpoint": &l.Endpoint, "region": &l.Region, "path-style": &l.PathStyle, "sse": &l.SSE,
+		"sse-kms-key-id": &l.KMSKey,
+	}
 }
 
 // Is reports whether a path or URI is one for Parse.
@@ -61,12 +72,7 @@ func Parse(uri string) (l Location, rest url.Values, err error) {
 
 // take moves the location's own options out of a query.
 func (l *Location) take(query url.Values) error {
-	for name := range query {
-		if lower := strings.ToLower(name); strings.Contains(lower, "key") || strings.Contains(lower, "secret") || strings.Contains(lower, "token") || strings.Contains(lower, "password") {
-			return fmt.Errorf("the option %s looks like credentials, which lists and logs would show: %s", name, loginHelp)
-		}
-	}
-	for name, to := range map[string]*string{"endpoint": &l.Endpoint, "region": &l.Region, "path-style": &l.PathStyle} {
+	for name, to := range l.options() {
 		switch values := query[name]; len(values) {
 		case 0:
 		case 1:
@@ -76,6 +82,11 @@ func (l *Location) take(query url.Values) error {
 		}
 		delete(query, name)
 	}
+	for name := range query {
+		if lower := strings.ToLower(name); strings.Contains(lower, "key") || strings.Contains(lower, "secret") || strings.Contains(lower, "token") || strings.Contains(lower, "password") {
+			return fmt.Errorf("the option %s looks like credentials, which lists and logs would show: %s", name, loginHelp)
+		}
+	}
 	if _, err := strconv.ParseBool(l.PathStyle); l.PathStyle != "" && err != nil {
 		return fmt.Errorf("path-style=%s: want true or false", l.PathStyle)
 	}
@@ -84,7 +95,8 @@ func (l *Location) take(query url.Values) error {
 			return err
 		}
 	}
-	return nil
+	_, err := l.encryption()
+	return err
 }
 
 // server reads an endpoint.
@@ -103,9 +115,9 @@ func (l Location) String() string {
 		u.Path = ""
 	}
 	query := url.Values{}
-	for name, value := range map[string]string{"endpoint": l.Endpoint, "region": l.Region, "path-style": l.PathStyle} {
-		if value != "" {
-			query.Set(name, value)
+	for name, value := range l.options() {
+		if *value != "" {
+			query.Set(name, *value)
 		}
 	}
 	// An endpoint stays readable: a query may have these characters.

@@ -56,6 +56,8 @@ func TestParse(t *testing.T) {
 	for uri, words := range map[string]string{
 		"s3://": "s3://BUCKET", "s3:///p": "s3://BUCKET", "file:///p": "s3://BUCKET", "s3://b:1/p": "s3://BUCKET", "s3://b/p#x": "%23", "s3://b/%zz": "%25",
 		"s3://b/a//b": "empty parts", "s3://b/../a": "empty parts", "s3://b?path-style=maybe": "true or false", "s3://b?region=a&region=b": "2 times",
+		"s3://b?sse=yes": "AES256 or aws:kms", "s3://b?sse=AES256&sse-kms-key-id=k": "needs sse=aws:kms",
+		"s3://b?sse=aws:kms&sse-kms-key-id=a%0Ab": "alias or ARN", "s3://b?sse-c-key=hidden": "credentials",
 		"s3://b?endpoint=127.0.0.1:9000": "http://HOST", "s3://b?endpoint=http://u:hidden@h": "http://HOST",
 		"s3://id:hidden@b/p": "AWS_ACCESS_KEY_ID", "s3://id:hidden@b/%zz": "%25", "s3://b?secret_key=hidden": "AWS_ACCESS_KEY_ID",
 	} {

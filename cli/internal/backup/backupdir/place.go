@@ -40,7 +40,7 @@ const patience = time.Minute
 func bucket(uri string) (*s3.Bucket, error) {
 	at, rest, err := s3.Parse(uri)
 	if err == nil && len(rest) > 0 {
-		err = errors.New(at.String() + ": want no options but endpoint, region and path-style")
+		err = errors.New(at.String() + ": want no options but endpoint, region, path-style, sse and sse-kms-key-id")
 	}
 	if err != nil {
 		return nil, failure.New(failure.Invalid, "", "%w", err)
