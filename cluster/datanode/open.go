@@ -153,7 +153,7 @@ func (n *Node) openStreams() (err error) {
 		ID: n.id, ClusterID: o.ClusterID, Address: o.grpcAddress(), Meta: n.known, Table: n.table, Raft: n.raft,
 		Latency: n.latency, Feeds: n.feeds, SyncRole: o.SyncRole, Dial: n.gate.DialAny(nil),
 		ConflictBytes: o.Replication.ConflictBytes, Now: o.clock(), Logger: o.Logger,
-		Control: georep.Control{Etcd: o.Etcd, Drivers: o.Drivers},
+		Control: georep.Control{Etcd: o.Etcd, Drivers: o.Drivers}, Auth: n.auth,
 		Serve: serve.Options{
 			MemoryBytes: o.replayMemory(), MaxEventBytes: o.Limits.Event, Clock: o.clock(), Logger: o.Logger,
 			OpenDatabase: n.databases.CreateForPeer, Catalog: n.known,
@@ -247,7 +247,7 @@ func (n *Node) wireMonitor(started time.Time) {
 	n.stats = monitor.Stats{
 		Self: n.self, ClusterID: o.ClusterID, Started: started, Now: o.clock(), Meta: n.known, Table: n.table,
 		Log: n.log, Transport: n.transport, Space: n.space, Latency: n.latency, Front: n.front, Cache: n.cache,
-		Feeds: n.feeds, Clusters: n.clusters, Surveys: n.admin.Surveys, Health: n.health,
+		Feeds: n.feeds, Clusters: n.clusters, Surveys: n.admin.Surveys, Health: n.health, Auth: n.auth,
 		Guard: o.Guard, Memory: o.Memory, EngineName: o.EngineName, EngineMemory: o.EngineMemory,
 		EngineReads: o.engineReads,
 		Parts:       metric.Collectors{n.admin.Scrubs.Collect, n.clusters.Collect, n.feeds.Collect},

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/zankv/zankv/cdc/base/redact"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/metrics"
 	"github.com/zankv/zankv/cdc/event"
@@ -45,6 +46,16 @@ func (s *Syncer) Handler() http.Handler {
 func reply(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json; charset=utf-8")
 	_ = json.NewEncoder(w).Encode(v)
+}
+
+// withoutKeys returns a trouble as anybody may see it. A syncer can't check passwords.
+func withoutKeys(t *changefeed.Trouble) *changefeed.Trouble {
+	if t == nil {
+		return nil
+	}
+	shown := *t
+	shown.Reason, shown.Action = redact.Data(t.Reason), redact.Data(t.Action)
+	return &shown
 }
 
 // synced is the replication state of a source partition.
@@ -109,7 +120,8 @@ func place(p *Partition, at event.Position, time int64) nodeapi.LogPosition {
 func syncedOf(p *Partition) synced {
 	g, f := &p.Running.Progress, &p.Running.Progress.Figures
 	one := synced{
-		LogPosition: place(p, g.Position, g.Time), Changefeed: p.Feed, Epoch: p.Epoch, State: g.State, Trouble: g.Trouble,
+		LogPosition: place(p, g.Position, g.Time), Changefeed: p.Feed, Epoch: p.Epoch, State: g.State,
+		Trouble:    withoutKeys(g.Trouble),
 		LagEntries: f.LagEntries, LagBytes: f.LagBytes, LagSeconds: f.LagSeconds, ETASeconds: f.ETASeconds, FullSync: p.FullSync,
 	}
 	if p.Target == nil {
@@ -119,7 +131,7 @@ func syncedOf(p *Partition) synced {
 		shown := target{
 			Partition: t.Partition, Leader: t.Leader, Reached: t.Reached.String(), Time: t.Time, Syncing: t.Syncing, LagEntries: t.LagEntries, LagBytes: t.LagBytes,
 			LagSeconds: t.LagSeconds, Ranges: t.Ranges, Chunks: t.Chunks, Retries: t.Retries, Applied: t.Applied, Skipped: t.Skipped, Conflicts: t.Conflicts,
-			LastError: t.LastError,
+			LastError: redact.Data(t.LastError),
 		}
 		if !t.LastErrorAt.IsZero() {
 			shown.LastErrorT = t.LastErrorAt.UnixNano()
@@ -154,6 +166,7 @@ func (s *Syncer) Runnings() any {
 func (s *Syncer) stats() any {
 	running := []metrics.Stats{}
 	for _, r := range s.manager.Feeds() {
+		r.Progress.Trouble = withoutKeys(r.Progress.Trouble)
 		running = append(running, metrics.StatsOf(&r))
 	}
 	sent, content := s.sent()

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/redact"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/partition"
 )
@@ -170,7 +171,7 @@ func (o *Optimizer) runJob(node context.Context, j *job) {
 		case errors.Is(err, context.Canceled):
 			p.State, p.Message = Stopped, context.Cause(j.ctx).Error()
 		default:
-			p.State, p.Message = Failed, err.Error()
+			p.State, p.Message = Failed, redact.Data(err.Error())
 		}
 		last = *p
 	})

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/redact"
 )
 
 // State sums up a partition's comparisons.
@@ -84,6 +86,7 @@ func (r *record) state() State {
 
 // HideKeys removes the keys from a status.
 func (st *Status) HideKeys() {
+	st.Missing = redact.Data(st.Missing)
 	for i := range st.Differences {
 		st.Differences[i].Where = ""
 	}

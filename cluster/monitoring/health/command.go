@@ -9,7 +9,7 @@ import (
 // SlowCommand means that the evaluation of one write has held up a partition for seconds.
 const SlowCommand Code = "slow-command"
 
-// LongCommand is such a write. Key is empty if it must not be shown.
+// LongCommand is such a write. Key may be empty.
 type LongCommand struct {
 	Name, Key string
 	Took      time.Duration
@@ -24,7 +24,8 @@ func (c *LongCommand) conditions(partition string, node uint64) []Finding {
 	if c.Key != "" {
 		what += fmt.Sprintf(" on the key %q", c.Key)
 	}
+	held := fmt.Sprintf(" has held up the writes to %s for %s", partition, c.Took.Round(time.Second))
 	return []Finding{{Code: SlowCommand, Severity: Warning, Partition: partition, Node: node,
-		Reason: fmt.Sprintf("%s has held up the writes to %s for %s", what, partition, c.Took.Round(time.Second)),
+		Reason: what + held, open: strings.ToUpper(c.Name) + held,
 		Action: "SLOWLOG GET shows the command and its client. Let it handle fewer elements at a time"}}
 }

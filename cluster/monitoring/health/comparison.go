@@ -3,6 +3,8 @@ package health
 import (
 	"fmt"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/redact"
 )
 
 // The findings of comparing replicas.
@@ -29,7 +31,7 @@ type Comparison struct {
 func (c *Comparison) conditions(p *Picture) (all []Finding) {
 	missing := ""
 	if c.Missing != "" {
-		missing = "; " + c.Missing
+		missing = "; " + redact.Data(c.Missing)
 	}
 	compare := "placedriver ctl partition compare " + c.Partition
 	for _, node := range c.Odd {

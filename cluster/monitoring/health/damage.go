@@ -3,6 +3,8 @@ package health
 import (
 	"fmt"
 	"path/filepath"
+
+	"github.com/zankv/zankv/cdc/base/redact"
 )
 
 // The codes about damaged stores.
@@ -47,9 +49,10 @@ func damagedReplicas(p *Picture) (all []Finding) {
 			state = "serves what it can read"
 		}
 		replica := fmt.Sprintf("the replica of %s on %s", d.Partition, p.node(p.Node))
+		damaged := fmt.Sprintf("%s is damaged and %s: ", replica, state)
 		all = append(all, Finding{Code: ReplicaDamaged, Severity: Warning, Fails: true,
 			Partition: d.Partition, Node: p.Node,
-			Reason: fmt.Sprintf("%s is damaged and %s: %s", replica, state, d.Reason),
+			Reason: damaged + d.Reason, open: damaged + redact.Data(d.Reason),
 			Action: "check the node's disk (dmesg, smartctl). If another replica is healthy, this one is rebuilt " +
 				"from it; that needs space for a second copy"})
 		if d.Obstacle == NoObstacle {

@@ -74,6 +74,7 @@ type Finding struct {
 	// Told means that the node has the finding from the placement driver.
 	Told bool `json:"from_driver,omitempty"`
 
+	open     string // replaces a Reason that may have keys or values: see Report.For
 	patience int    // election timeouts that the condition must last
 	progress uint64 // if this value changes, the condition has begun anew
 }
@@ -98,6 +99,18 @@ type Report struct {
 // checks the cluster.
 func (r *Report) Healthy() bool {
 	return !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Serious() })
+}
+
+// For returns the report for a reader who may see only the data of some partitions. mayRead gets Finding.Partition.
+func (r *Report) For(mayRead func(partition string) bool) *Report {
+	shown := *r
+	shown.Findings = slices.Clone(r.Findings)
+	for i, f := range r.Findings {
+		if f.open != "" && !mayRead(f.Partition) {
+			shown.Findings[i].Reason = f.open
+		}
+	}
+	return &shown
 }
 
 // Watch remembers when each condition began. The zero Watch is ready for use.

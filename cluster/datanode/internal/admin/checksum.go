@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/redact"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
@@ -43,8 +44,8 @@ func (a *API) checksum(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusConflict, err)
 	case errors.Is(err, context.DeadlineExceeded):
 		nodeapi.Refuse(w, http.StatusRequestTimeout, err)
-	case err != nil:
-		nodeapi.Refuse(w, http.StatusInternalServerError, err)
+	case err != nil: // it may name a damaged key, and anybody may ask
+		nodeapi.Refuse(w, http.StatusInternalServerError, errors.New(redact.Data(err.Error())))
 	default:
 		nodeapi.Reply(w, answer)
 	}

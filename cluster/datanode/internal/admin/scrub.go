@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/zankv/zankv/cdc/base/metric"
+	"github.com/zankv/zankv/cdc/base/redact"
 	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
@@ -144,7 +145,8 @@ func (a *Scrubs) clearRemoval(w http.ResponseWriter, req *http.Request) {
 		nodeapi.Refuse(w, http.StatusMisdirectedRequest, err)
 		return
 	}
-	audit.Describe(req.Context(), map[string]any{"asked": fmt.Sprintf("%+v", asked), "answer": fmt.Sprintf("%+v", c)}, "")
+	c.Obstacle = redact.Data(c.Obstacle)
+	audit.Describe(req.Context(), map[string]any{"node": asked.Node, "cleared": c.Cleared}, "")
 	nodeapi.Reply(w, c)
 }
 

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/secure"
@@ -116,6 +117,16 @@ func (g *Guard) passwords() []string { return g.o.Meta.View().Passwords() }
 // MayRead returns an error if the sender of a request may not see a namespace's keys.
 func (g *Guard) MayRead(req *http.Request, ns *replicas.Namespace) error {
 	return g.Rules.MayRead(g.o.Advertise, req, g.guardedOf(ns))
+}
+
+// Readable returns MayRead for open routes that show keys among other things. The function takes the name of a
+// namespace or of a partition.
+func (g *Guard) Readable(req *http.Request) func(name string) bool {
+	return func(name string) bool {
+		namespace, _, _ := strings.Cut(name, "-")
+		ns := g.o.Table.Lookup(namespace)
+		return ns != nil && g.MayRead(req, ns) == nil
+	}
 }
 
 // MayWrite returns an error if the sender of a request may not change a namespace's keys.

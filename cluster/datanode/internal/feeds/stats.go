@@ -129,11 +129,26 @@ func infoOf(r *worker.Running) resp.InfoField {
 	}
 }
 
+// runningFor returns the running partitions for a reader who may see only the data of some namespaces. The text
+// of a trouble may have a key, a sink's reply or its address.
+func (sv *Service) runningFor(mayRead func(namespace string) bool) []worker.Running {
+	all := sv.running()
+	for i := range all {
+		if t := all[i].Progress.Trouble; t != nil && !mayRead(all[i].Namespace) {
+			all[i].Progress.Trouble = &changefeed.Trouble{
+				Stage: t.Stage, Code: t.Code, Since: t.Since,
+				Reason: "only those who may read the namespace see the reason", Action: "run zankv-cdc doctor",
+			}
+		}
+	}
+	return all
+}
+
 // Stats returns the section cdc of /stats.
-func (sv *Service) Stats() any {
+func (sv *Service) Stats(mayRead func(namespace string) bool) any {
 	m := sv.server.Metrics()
 	running := []metrics.Stats{}
-	for _, r := range sv.running() {
+	for _, r := range sv.runningFor(mayRead) {
 		running = append(running, metrics.StatsOf(&r))
 	}
 	stats := map[string]any{
@@ -147,9 +162,9 @@ func (sv *Service) Stats() any {
 }
 
 // LogSent returns the partitions that this node sends to other clusters.
-func (sv *Service) LogSent() []nodeapi.LogSent {
+func (sv *Service) LogSent(mayRead func(namespace string) bool) []nodeapi.LogSent {
 	all := []nodeapi.LogSent{}
-	for _, r := range sv.running() {
+	for _, r := range sv.runningFor(mayRead) {
 		if !sv.toCluster(r.Feed) {
 			continue
 		}

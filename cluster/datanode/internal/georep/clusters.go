@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cluster/datanode/internal/auth"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
@@ -30,6 +31,7 @@ type Options struct {
 	Logger    *slog.Logger
 	Meta      meta.Watcher
 	Control   Control
+	Auth      *auth.Guard
 	Feeds     *feeds.Service
 	SyncRole  *SyncRole   // nil on a node that holds data
 	Dial      direct.Dial // connects to the nodes of any cluster

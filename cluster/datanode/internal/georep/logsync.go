@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/redact"
 	"github.com/zankv/zankv/cdc/changefeed/metrics"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/monitoring/writestats"
@@ -21,12 +22,13 @@ import (
 // this cluster's changes.
 func (c *Clusters) logSync(w http.ResponseWriter, req *http.Request) {
 	cluster := req.URL.Query().Get("cluster")
+	mayRead := c.o.Auth.Readable(req)
 	m := c.Server.Metrics()
 	sizes := m.Sizes.Counts()
 	answer := nodeapi.LogSync{
 		Net: writestats.Stats{Sizes: sizes, Latencies: m.Net.Counts()}, All: writestats.Stats{Sizes: sizes, Latencies: m.All.Counts()},
 		Synced: []nodeapi.LogSynced{}, Peers: []nodeapi.LogPeer{}, Consumers: []json.RawMessage{},
-		Sent: c.o.Feeds.LogSent(),
+		Sent: c.o.Feeds.LogSent(mayRead),
 	}
 	active := c.activities()
 	for ns, r := range c.o.Table.All {
@@ -34,6 +36,11 @@ func (c *Clusters) logSync(w http.ResponseWriter, req *http.Request) {
 			continue
 		}
 		c.logPlaces(ns, r, cluster, active, &answer)
+	}
+	for i, s := range answer.Synced {
+		if s.Through != "" && !mayRead(s.Name) {
+			answer.Synced[i].Through = ""
+		}
 	}
 	nodeapi.Reply(w, answer)
 }
@@ -151,7 +158,7 @@ type RunningSender struct {
 
 // runnings answers GET /syncer/runnings with the senders that are active in this node's
 // partitions.
-func (c *Clusters) runnings(w http.ResponseWriter, _ *http.Request) {
+func (c *Clusters) runnings(w http.ResponseWriter, req *http.Request) {
 	all := []RunningSender{}
 	now := c.o.Now()
 	for _, a := range c.Server.Senders() {
@@ -166,6 +173,9 @@ func (c *Clusters) runnings(w http.ResponseWriter, _ *http.Request) {
 		}
 		if !a.OK {
 			one.Refused, one.OffsetSeconds, one.Message = refusedBy(&a), a.Offset.Seconds(), a.What
+			if !c.o.Auth.Readable(req)(a.Namespace) {
+				one.Message = redact.Data(a.What)
+			}
 		}
 		all = append(all, one)
 	}

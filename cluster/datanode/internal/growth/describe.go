@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/zankv/zankv/cdc/base/redact"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
@@ -53,7 +54,7 @@ func (s *Service) describeReplica(g *nodeapi.Growth, h replicas.Held, partitions
 	g.Copies = append(g.Copies, one)
 	if err := s.copies.failure(h).err; err != nil {
 		g.Obstacles = append(g.Obstacles, nodeapi.Obstacle{
-			Reason: fmt.Sprintf("node %d can't copy partition %s: %v", s.o.ID, h.Name(), err),
+			Reason: fmt.Sprintf("node %d can't copy partition %s: %s", s.o.ID, h.Name(), redact.Data(err.Error())),
 			Remedy: "free or repair its disk; the copy begins again within a minute",
 		})
 	}

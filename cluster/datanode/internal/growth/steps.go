@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cdc/base/redact"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
@@ -42,7 +43,7 @@ func (s *Service) step(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if err != nil {
-		nodeapi.Refuse(w, http.StatusConflict, err)
+		nodeapi.Refuse(w, http.StatusConflict, errors.New(redact.Data(err.Error()))) // it becomes a finding
 		return
 	}
 	nodeapi.Reply(w, answer)

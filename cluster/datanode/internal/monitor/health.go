@@ -197,7 +197,9 @@ func (m *Health) healthy(w http.ResponseWriter, r *http.Request) {
 		status = http.StatusServiceUnavailable
 	}
 	if r.URL.Query().Get("brief") == "true" {
-		report = report.Brief()
+		report = report.Brief().For(func(string) bool { return false }) // drivers show it to anybody
+	} else {
+		report = report.For(m.o.Auth.Readable(r))
 	}
 	if !report.Ready {
 		status = http.StatusServiceUnavailable
@@ -283,9 +285,6 @@ func (m *Health) lookAtReplicas(p *health.Picture, groups []multiraft.GroupState
 		one.WriteStopped, one.EngineErrors = m.stores[r.Name()].stopped, m.stores[r.Name()].errors
 		if c, ok := r.LongCommand(); ok {
 			one.Long = health.LongCommand(c)
-			if ns.Config.Password != "" { // anybody may read findings
-				one.Long.Key = ""
-			}
 		}
 		lead := r.Leadership()
 		if g := byID[ns.Meta.GroupID(int(r.Partition()))]; g != nil {

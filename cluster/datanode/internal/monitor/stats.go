@@ -6,6 +6,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/metric"
 	"github.com/zankv/zankv/cluster/datanode/internal/admin"
+	"github.com/zankv/zankv/cluster/datanode/internal/auth"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/datanode/internal/georep"
@@ -39,6 +40,7 @@ type Stats struct {
 	Feeds     *feeds.Service
 	Clusters  *georep.Clusters
 	Surveys   *admin.Surveys
+	Auth      *auth.Guard
 	Health    *Health
 	// Parts export the metrics of the node's other parts.
 	Parts metric.Collectors
@@ -117,7 +119,7 @@ func (st *Stats) stats(req *http.Request) nodeapi.Stats {
 		Disk: nodeapi.Disk{Size: disk.Size, Free: disk.Free, Reclaimable: st.Space.Reclaimable()},
 		Stats: nodeapi.Sections{
 			Partitions: parts, FrontEnd: st.Front.Stats(), Log: st.Log.Stats(), RowCache: st.Cache.Stats(),
-			CDC: st.Feeds.Stats(), Replay: st.Clusters.Stats(),
+			CDC: st.Feeds.Stats(st.Auth.Readable(req)), Replay: st.Clusters.Stats(),
 		},
 	}
 }
