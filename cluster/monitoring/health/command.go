@@ -26,6 +26,6 @@ func (c *LongCommand) conditions(partition string, node uint64) []Finding {
 	}
 	held := fmt.Sprintf(" has held up the writes to %s for %s", partition, c.Took.Round(time.Second))
 	return []Finding{{Code: SlowCommand, Severity: Warning, Partition: partition, Node: node,
-		Reason: what + held, open: strings.ToUpper(c.Name) + held,
+		Reason: strings.ToUpper(c.Name) + held, withData: what + held,
 		Action: "SLOWLOG GET shows the command and its client. Let it handle fewer elements at a time"}}
 }

@@ -52,7 +52,7 @@ func damagedReplicas(p *Picture) (all []Finding) {
 		damaged := fmt.Sprintf("%s is damaged and %s: ", replica, state)
 		all = append(all, Finding{Code: ReplicaDamaged, Severity: Warning, Fails: true,
 			Partition: d.Partition, Node: p.Node,
-			Reason: damaged + d.Reason, open: damaged + redact.Data(d.Reason),
+			Reason: damaged + redact.Data(d.Reason), withData: damaged + d.Reason,
 			Action: "check the node's disk (dmesg, smartctl). If another replica is healthy, this one is rebuilt " +
 				"from it; that needs space for a second copy"})
 		if d.Obstacle == NoObstacle {

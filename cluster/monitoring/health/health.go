@@ -57,7 +57,7 @@ func (c Code) rank() int {
 	return len(order)
 }
 
-// Finding is one problem.
+// Finding is one problem. Anybody may read it, so it names no key or value.
 type Finding struct {
 	Code     Code     `json:"code"`
 	Severity Severity `json:"severity"`
@@ -74,7 +74,7 @@ type Finding struct {
 	// Told means that the node has the finding from the placement driver.
 	Told bool `json:"from_driver,omitempty"`
 
-	open     string // replaces a Reason that may have keys or values: see Report.For
+	withData string // the Reason with keys or values, which only Report.For shows; may be ""
 	patience int    // election timeouts that the condition must last
 	progress uint64 // if this value changes, the condition has begun anew
 }
@@ -101,13 +101,13 @@ func (r *Report) Healthy() bool {
 	return !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Serious() })
 }
 
-// For returns the report for a reader who may see only the data of some partitions. mayRead gets Finding.Partition.
+// For returns the report for a reader who may see the data of some partitions. mayRead gets Finding.Partition.
 func (r *Report) For(mayRead func(partition string) bool) *Report {
 	shown := *r
 	shown.Findings = slices.Clone(r.Findings)
 	for i, f := range r.Findings {
-		if f.open != "" && !mayRead(f.Partition) {
-			shown.Findings[i].Reason = f.open
+		if f.withData != "" && mayRead(f.Partition) {
+			shown.Findings[i].Reason = f.withData
 		}
 	}
 	return &shown

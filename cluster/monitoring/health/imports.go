@@ -36,8 +36,8 @@ func imports(p *Picture) (all []Finding) {
 		f := Finding{Code: ImportStuck, Severity: Warning, Fails: true, Partition: i.Namespace}
 		switch {
 		case i.Problem != "":
-			f.open = what + " makes no progress"
-			f.Reason = f.open + ": " + i.Problem
+			f.Reason = what + " makes no progress"
+			f.withData = f.Reason + ": " + i.Problem
 			f.Action = "see the output of zankv-cdc import on " + i.Host
 		case p.Now.Sub(i.Reported) > ImportSilence:
 			f.Reason = fmt.Sprintf("%s has been silent since %s", what, i.Reported.UTC().Format(time.RFC3339))

@@ -197,7 +197,7 @@ func (m *Health) healthy(w http.ResponseWriter, r *http.Request) {
 		status = http.StatusServiceUnavailable
 	}
 	if r.URL.Query().Get("brief") == "true" {
-		report = report.Brief().For(func(string) bool { return false }) // drivers show it to anybody
+		report = report.Brief() // without keys, because drivers show it to anybody
 	} else {
 		report = report.For(m.o.Auth.Readable(r))
 	}
