@@ -155,3 +155,28 @@ func TestConsumersAreBounded(t *testing.T) {
 		must(t, m.replica.MoveConsumer(ctx, "one more", at))
 	})
 }
+
+// The second half begins with a consumer of an earlier release, which has no owner.
+func TestConsumersHaveOwners(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		m := newCluster(t, 1, nil).leader()
+		m.runLines("set k v")
+		ann, bob, operator := Holder{"ann", true}, Holder{"bob", true}, Holder{Name: "@"}
+		at, remove := m.applied(), event.Position{}
+		for i, step := range []struct {
+			by   Holder
+			to   event.Position
+			want error
+		}{
+			{ann, at, nil}, {bob, at, ErrNotOwner}, {operator, at, nil}, {ann, remove, nil},
+			{bob, at, nil}, {ann, remove, ErrNotOwner}, {operator, remove, nil},
+
+			{Holder{}, at, nil}, {bob, remove, ErrNotOwner}, {ann, at, nil}, {bob, at, ErrNotOwner}, {ann, remove, nil},
+		} {
+			change := ConsumerChange{ID: "c", Position: step.to, Back: true, By: step.by}
+			if err := m.replica.ChangeConsumer(t.Context(), change); !errors.Is(err, step.want) {
+				t.Errorf("step %d, %+v: got %v", i, step, err)
+			}
+		}
+	})
+}

@@ -29,7 +29,8 @@ func demanding(t *testing.T, s *s3test.Server, sse, key string) string {
 		if query := r.URL.Query(); r.Method == http.MethodPut && !query.Has("uploadId") || query.Has("uploads") {
 			want = [2]string{sse, key}
 		}
-		if want != [2]string{r.Header.Get(header), r.Header.Get(header + "-Aws-Kms-Key-Id")} {
+		completes := r.Method == http.MethodPost && r.URL.Query().Has("uploadId") // the library adapts it to the server
+		if !completes && want != [2]string{r.Header.Get(header), r.Header.Get(header + "-Aws-Kms-Key-Id")} {
 			http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
 			return
 		}

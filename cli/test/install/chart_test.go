@@ -31,6 +31,9 @@ func TestChartValues(t *testing.T) {
 		t.Error("the chart runs etcd although it has endpoints")
 	}
 	want(t, objects["ConfigMap/zankv-config"].Data["node.json"], `(?s)"http://etcd:2379".*"memory_bytes": 8589934592,`)
+	for _, file := range []string{"node.json", "placedriver.json"} {
+		want(t, objects["ConfigMap/zankv-config"].Data[file], `"trust_loopback": false`)
+	}
 }
 
 func TestChartWithoutTLS(t *testing.T) {

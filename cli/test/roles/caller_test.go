@@ -73,8 +73,10 @@ func (w *world) as(r role) *caller {
 	return c
 }
 
-func (c *caller) http(method, url string) (status int, body string) {
-	req, err := http.NewRequestWithContext(c.t.Context(), method, "http://"+url, nil)
+func (c *caller) http(method, url string) (status int, body string) { return c.send(method, url, "") }
+
+func (c *caller) send(method, url, content string) (status int, body string) {
+	req, err := http.NewRequestWithContext(c.t.Context(), method, "http://"+url, strings.NewReader(content))
 	c.must(err)
 	if c.password {
 		req.SetBasicAuth("shop", password)

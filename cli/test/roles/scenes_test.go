@@ -286,6 +286,7 @@ func TestAuditLog(t *testing.T) {
 
 		want := `operator by token|POST /rsynclimit|map[limit:7000]|
 operator "ann" by certificate|POST /synceronly|map[enable:perhaps]|400 Bad Request
+unauthenticated client|POST /rsynclimit|map[limit:8]|403 Forbidden
 operator "ann" by certificate|Changefeeds/Create|map[id:hook namespace:shop sink_uri:https://127.0.0.1:1]|
 operator by token|CONFIG SET|map[arguments:timeout 500]|
 operator by token|CONFIG SET|map[arguments:requirepass (redacted)]|the reply is an error
@@ -305,7 +306,7 @@ func (w *world) audited(file string) (lines string) {
 	for line := range strings.Lines(string(text)) {
 		var e audit.Entry
 		w.must(json.Unmarshal([]byte(line), &e))
-		if strings.HasPrefix(e.From, strangerAddress+":") {
+		if strings.HasPrefix(e.From, strangerAddress) {
 			lines += fmt.Sprintf("%s|%s|%v|%s\n", e.Who, e.What, e.Details, e.Error)
 		}
 	}

@@ -60,7 +60,8 @@ type world struct {
 	setup     setup
 	host      *memnet.Host
 	authority *secure.Authority
-	origins   sync.Map // addresses of dialers, by their ends of connections
+	origins   sync.Map                // addresses of dialers, by their ends of connections
+	tune      func(*datanode.Options) // changes the options of each node; may be nil
 }
 
 func inWorld(t *testing.T, s setup, scene func(w *world)) {
@@ -218,7 +219,7 @@ func (c *cluster) startNode(host string) *datanode.Node {
 	sinks := sink.All(sink.Options{
 		Cluster: c.id, Nodes: []string{n.grpc}, Dial: []grpc.DialOption{c.from(host).Option()},
 	})
-	opened, err := datanode.Open(c.t.Context(), datanode.Options{
+	o := datanode.Options{
 		ClusterID: c.id, DataDir: n.dir, Advertise: host, Version: "test", Listeners: ports, Meta: c.store,
 		OpenEngine: func(dir string) (engine.Engine, error) { return mem.Open(dir, mem.Options{}) }, EngineName: "mem",
 		Logger: slog.New(slog.DiscardHandler), Dial: c.from(host), Tick: time.Second, ElectionTicks: 10,
@@ -229,7 +230,11 @@ func (c *cluster) startNode(host string) *datanode.Node {
 			Registry: c.store.Changefeeds(), Off: true, // no sink is ever opened for writing
 			Checks: sinks.Check, CloseSinks: sinks.Close,
 		},
-	})
+	}
+	if c.tune != nil {
+		c.tune(&o)
+	}
+	opened, err := datanode.Open(c.t.Context(), o)
 	c.must(err)
 	c.t.Cleanup(func() { c.must(opened.Close()) })
 	c.run(opened.Run)

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 func TestLine(t *testing.T) {
@@ -26,6 +29,7 @@ func TestLine(t *testing.T) {
 }
 
 func TestClean(t *testing.T) {
+	maxText := wholeEntry.text
 	for text, want := range map[string]string{
 		"kafka://a:1,b:2/topic?password=x":   "kafka://a:1,b:2",
 		"redis://u:p/w@rd@host:1/s":          "redis://host:1",
@@ -33,7 +37,7 @@ func TestClean(t *testing.T) {
 		"file:///backup/archive?k=v":         "file:///backup/archive",
 		strings.Repeat("a", maxText-1) + "é": strings.Repeat("a", maxText-1) + "…",
 	} {
-		if got := clean(text); got != want {
+		if got := wholeEntry.clean(text); got != want {
 			t.Errorf("%.60q: got %.60q, want %.60q", text, got, want)
 		}
 	}
@@ -73,4 +77,31 @@ func TestALineThatCantBeWrittenIsLogged(t *testing.T) {
 	if l.Record(Entry{What: "drain"}); !strings.Contains(logged, `"what":"drain"`) {
 		t.Errorf("the process's log has %q", logged)
 	}
+}
+
+func TestRefusalsAreBounded(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		var out strings.Builder
+		l, long := NewStream(&out), strings.Repeat("x", 5000)
+		for _, c := range []struct {
+			prefix, suffix string
+			lines          int
+		}{
+			{"10.0.0.1:", "", linesPerAddress}, {"10.0.1.", ":1", linesForAll},
+		} {
+			for i := range 200 {
+				l.RecordLimited(Entry{From: c.prefix + strconv.Itoa(i) + c.suffix, What: long})
+			}
+			if got := strings.Count(out.String(), "\n"); got != c.lines || out.Len() > 300*got {
+				t.Errorf("from %s: %d lines of %d bytes, want %d short ones", c.prefix, got, out.Len(), c.lines)
+			}
+		}
+		out.Reset()
+		l.Record(Entry{What: "a change"})
+		time.Sleep(quotaPeriod)
+		l.RecordLimited(Entry{From: "10.0.0.1:1"})
+		if got := out.String(); !strings.Contains(got, "a change") || !strings.Contains(got, `"omitted":180}`) {
+			t.Errorf("got %s", got)
+		}
+	})
 }

@@ -83,3 +83,30 @@ func TestLayoutMoves(t *testing.T) {
 		}
 	}
 }
+
+func TestReportedLoginsNeedConfirmation(t *testing.T) {
+	const login = "?sasl=plain&user=u&password-file=/etc/kafka"
+	const oauth = "kafka://a:1/t?sasl=oauthbearer&client-id=c&client-secret-env=S&login-url=https://"
+	for _, c := range []struct {
+		reported, named string
+		moves           int
+	}{
+		{"kafka://a:1/t?tls=true&ca=/etc/ca", "", 1},
+		{"kafka://a:1/t" + login, "kafka://b:1,a:1/other" + login, 1},
+		{oauth + "a", oauth + "a", 1},
+		{"kafka://a:1/t" + login, "", 0},
+		{"kafka://a:1/t?tls=true&cert=/etc/c&key=/etc/k", "", 0},
+		{"kafka://a:1,b:1/t" + login, "kafka://a:1/t" + login, 0},
+		{"kafka://a:1/t" + login + ".token", "kafka://a:1/t" + login, 0},
+		{"kafka://a:1/t" + login, "kafka://a:1/t" + login + "&tls=true", 0},
+		{"kafka://a:1/t%3F" + login[1:], "", 0},
+		{oauth + "b", oauth + "a", 0},
+	} {
+		reported := []Move{{From: "dc-a", Spec: changefeed.Spec{SinkURI: c.reported}}}
+		byOption, stays := Confirm(reported, &profile.Profile{}, []string{c.named})
+		byFeed, _ := Confirm(reported, &profile.Profile{Changefeeds: []changefeed.Spec{{SinkURI: c.named}}}, nil)
+		if len(byOption) != c.moves || len(byFeed) != c.moves || len(stays) != 1-c.moves {
+			t.Errorf("%+v: %d moves by the option, %d by a changefeed, and %v", c, len(byOption), len(byFeed), stays)
+		}
+	}
+}
