@@ -83,6 +83,7 @@ var remedies = map[health.Code]remedy{
 	"restore-unfinished": {command: "restore --help"},
 	"importing":          {command: "zankv-cdc import --help"},
 	"import-stuck":       {command: "zankv-cdc import --help"},
+	"names-unresolved":   {"resolvectl status", true},
 	"tls-expiring":       showTLS, "tls-expired": showTLS, "tls-files": showTLS,
 	"etcd-away": etcdStatus, "etcd-low": etcdStatus, "etcd-full": etcdStatus, "etcd-unasked": etcdStatus,
 	"slow-command":   {"redis-cli slowlog get", true},
