@@ -20,8 +20,8 @@ func Entrusted(ctx context.Context, addresses []string) bool {
 }
 
 // EntrustAdvice tells the user how to make Entrusted true.
-const EntrustAdvice = "addresses from a link get a token only by --operator-token-file HOST=FILE, and a password only by " +
-	LoginsEnv
+const EntrustAdvice = "addresses from a link get a token only by --operator-token-file HOST=FILE, " +
+	"and a password only by " + LoginsEnv
 
 func covers[V any](secrets map[place]V, addresses []string) bool {
 	places := slices.Collect(maps.Keys(secrets))

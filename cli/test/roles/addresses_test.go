@@ -34,7 +34,8 @@ func TestProxyOnTheNode(t *testing.T) {
 					c := w.as(role{address: address})
 					const snapshot = "/zankv.feed.v1.Feed/Snapshot"
 					code, _ := c.http(http.MethodGet, n.http+"/topn/shop")
-					err, reply := call(c.context(), c.grpc(n.grpc), snapshot, methods()[snapshot]), c.redis(n.shared).do("SET open:t:k v")
+					err := call(c.context(), c.grpc(n.grpc), snapshot, methods()[snapshot])
+					reply := c.redis(n.shared).do("SET open:t:k v")
 					if (code == http.StatusOK) != trusted || (err == nil) != trusted || (reply == "+OK") != trusted {
 						t.Errorf("%s from %s, trusted %t: got %d, %v, %s", s.name, address, trusted, code, err, reply)
 					}

@@ -137,7 +137,8 @@ func TestRedirectedSyncerKeepsItsSecrets(t *testing.T) {
 		for _, nodes := range []string{other.address + "," + target.grpc, other.address} {
 			_, err = adminpb.NewChangefeedsClient(w.as(syncerRole).grpc(source.grpc)).Update(w.t.Context(),
 				&adminpb.UpdateRequest{
-					Id: syncer.ChangefeedID("shop", "b"), SinkUri: new("zankv://" + nodes + "?compression=none"), Restart: true,
+					Id:      syncer.ChangefeedID("shop", "b"),
+					SinkUri: new("zankv://" + nodes + "?compression=none"), Restart: true,
 				})
 			w.must(err)
 			w.pause(10 * time.Second)
@@ -189,7 +190,8 @@ func TestKafkaLoginsOfLinksAreNotUsed(t *testing.T) {
 		check(failover, "--kafka has no URI", false)
 		check(failover+" --changefeeds --force", "changefeed orders can't move", false)
 		lines := w.audited(filepath.Join(n.dir, "audit.log"))
-		if !strings.Contains(lines, "force:true kind:take namespace:shop outcome:done") || strings.Contains(lines, "orders") {
+		if !strings.Contains(lines, "force:true kind:take namespace:shop outcome:done") ||
+			strings.Contains(lines, "orders") {
 			t.Errorf("the audit log has\n%s", lines)
 		}
 	})
