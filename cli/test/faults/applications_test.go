@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -172,5 +173,22 @@ func TestScriptTimeIsASetting(t *testing.T) {
 		if !strings.Contains(got, "20ms (max_script_seconds)") {
 			c.T.Errorf("got %q", got)
 		}
+	})
+}
+
+// The second client waits while the first one's database is created.
+func TestFirstWritesAtOnce(t *testing.T) {
+	Run(t, Options{}, func(c *Cluster) {
+		var clients sync.WaitGroup
+		for _, database := range []string{"1", "1", "2", "3"} {
+			do := connected(c, c.Nodes[0])
+			do("SELECT", database)
+			clients.Go(func() {
+				if got := do("SET", "k", "v"); got != "OK" {
+					c.T.Errorf("database %s: %s", database, got)
+				}
+			})
+		}
+		clients.Wait()
 	})
 }

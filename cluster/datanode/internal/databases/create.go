@@ -5,8 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/client/problem"
@@ -32,14 +33,16 @@ type Catalog struct {
 	Meta       meta.Store
 	Roles      *georep.Roles
 	SyncerOnly bool // the role of partitions that were never switched
-
-	creating sync.Mutex
+	// Creating admits one creation at a time. Unlike a mutex, it lets a caller give up at its deadline.
+	Creating *semaphore.Weighted
 }
 
 // Create creates a database of a namespace, unless it exists. It returns when this node serves it.
 func (d *Catalog) Create(ctx context.Context, namespace string, number int) error {
-	d.creating.Lock()
-	defer d.creating.Unlock()
+	if err := d.Creating.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer d.Creating.Release(1)
 	home := d.Table.Lookup(namespace)
 	if home == nil {
 		return fmt.Errorf("namespace %s: %w", namespace, meta.ErrNotFound)
