@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
@@ -126,6 +127,11 @@ func (in *inspection) ownLog(ctx context.Context, name string) error {
 
 // notAhead asks if a third cluster has writes of A that B lacks, and that no later write covers.
 func (in *inspection) notAhead(ctx context.Context, id, name string) error {
+	if !direct.Entrusted(ctx, in.thirds[id]) {
+		in.warn("not checked: whether %s has writes of %s to %s that %s lacks: %s", id, in.a.ID, name, in.b.ID,
+			direct.EntrustAdvice)
+		return nil
+	}
 	third := client.Dial(in.thirds[id])
 	defer third.Close()
 	writes := 0
