@@ -113,8 +113,10 @@ func TestManualOfLimits(t *testing.T) {
 	table := rows(t, "../../../deployments/manual/limits.md")
 	for name, want := range map[string]int64{
 		"argument of a command": int64(limits.Argument(limits.DefaultEvent)), "whole command": int64(limits.Query(limits.DefaultEvent)),
-		"memory for changes of other clusters, at least": limits.Replay(limits.DefaultEvent), "message between nodes": limits.Message,
-		"waiting for one node": limits.Queue, "sent from the log to one node and not acknowledged": limits.CatchUp,
+		"smallest memory for changes that arrive from other clusters": limits.Replay(limits.DefaultEvent),
+
+		"message between nodes":                 limits.Message,
+		"queue of messages for each other node": limits.Queue, "log entries in flight to one node": limits.CatchUp,
 	} {
 		if got := table[name]["bytes"]; got != fmt.Sprint(want) {
 			t.Errorf("%s: it is %d, the manual says %q", name, want, got)
