@@ -78,7 +78,7 @@ func (s *Sink) peek(ctx context.Context, own identity, at place) (*tail, error) 
 }
 
 const actionLayout = "A topic continues only in a namespace with as many partitions as its last writer had. If that " +
-	"has grown, both clusters and the tools need a release after 1.2.0. Otherwise name another topic."
+	"has grown, both clusters and the tools need release 1.3.0 or later. Otherwise name another topic."
 
 // refuseOtherStream returns an error if the sink's changefeed would fail because another cluster writes a
 // topic, or because that has another layout. It looks at the first partition.
