@@ -97,15 +97,15 @@ func TestWatermarkGoesWithTheSlowest(t *testing.T) {
 		}
 		base := now() - int64(50*time.Minute)
 		id := store.SenderID{Cluster: "dc-c", Namespace: "default"}
-		c.own(store.PeerChange("dc-b", &store.Peer{Confirmed: base + 100e9}), store.SenderChange(id, synced(1, base + 50e9)))
+		c.own(store.PeerChange("dc-b", &store.Peer{Confirmed: base + 100e9}), store.SenderChange(id, synced(1, base+50e9)))
 		if got := c.watermark(&clock, time.Minute); got != base+50e9 {
 			t.Fatalf("%d, want the sender's %d", got, base+50e9)
 		}
-		c.own(store.SenderChange(id, synced(1, base + 59e9)))
+		c.own(store.SenderChange(id, synced(1, base+59e9)))
 		if got := c.watermark(&clock, time.Minute); got != base+50e9 {
 			t.Fatalf("it rose by less than a step, to %d", got)
 		}
-		c.own(store.SenderChange(id, synced(1, base + 500e9)))
+		c.own(store.SenderChange(id, synced(1, base+500e9)))
 		if got := c.watermark(&clock, time.Second); got != base+50e9 {
 			t.Fatalf("it rose to %d before its time", got)
 		}
