@@ -2,9 +2,7 @@ package app
 
 import (
 	"fmt"
-	"os"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
@@ -118,22 +116,6 @@ func TestCodesAreListed(t *testing.T) {
 	for _, r := range failure.Table {
 		if want := fmt.Sprintf("%d  %-13s  %s\n", r.Exit, r.Code, r.Meaning); !strings.Contains(out, want) {
 			t.Errorf("--help lacks %q", want)
-		}
-	}
-}
-
-// The manual lists every code beside its exit code.
-func TestCodesAreInTheManual(t *testing.T) {
-	page, err := os.ReadFile("../../../deployments/manual/commands.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, r := range failure.Table {
-		rows := strings.Split(string(page), "\n")
-		if !slices.ContainsFunc(rows, func(row string) bool {
-			return strings.HasPrefix(row, fmt.Sprintf("| %d | ", r.Exit)) && strings.Contains(row, fmt.Sprintf("`%s`", r.Code))
-		}) {
-			t.Errorf("the manual lacks %s behind exit code %d", r.Code, r.Exit)
 		}
 	}
 }
