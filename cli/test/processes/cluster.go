@@ -187,6 +187,7 @@ func (c *Cluster) AddNode() (*Node, error) {
 func prepareNode(o Options, i int, etcd string, ports []int) (*Node, error) {
 	name := "node" + strconv.Itoa(i)
 	conf := *config.Default()
+	conf.ClientConfig = config.ClientConfig{} // omits these keys from the file, because earlier releases refuse them
 	conf.ClusterID, conf.EtcdAddresses = o.ClusterID, config.Addresses{"http://" + etcd}
 	conf.BroadcastAddr, conf.DataDir = loopback, filepath.Join(o.Dir, name)
 	if testing.Testing() {

@@ -13,8 +13,8 @@ type ClientConfig struct {
 	// MaxClients bounds the Redis connections. 0 means as many as the file descriptors allow.
 	MaxClients int `json:"max_clients,omitempty"`
 	// SlowlogSlowerThan is in microseconds; -1 logs nothing.
-	SlowlogSlowerThan  int64 `json:"slowlog_log_slower_than"`
-	SlowlogMaxLen      int64 `json:"slowlog_max_len"`
+	SlowlogSlowerThan  int64 `json:"slowlog_log_slower_than,omitempty"`
+	SlowlogMaxLen      int64 `json:"slowlog_max_len,omitempty"`
 	LatencyThresholdMS int64 `json:"latency_monitor_threshold_ms,omitempty"`
 }
 
