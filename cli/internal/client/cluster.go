@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/client/replaypb"
@@ -65,8 +66,11 @@ func DialThrough(dial direct.Dial, nodes []string, options ...grpc.DialOption) *
 // Nodes returns the addresses given to Dial.
 func (c *Cluster) Nodes() []string { return c.nodes.Nodes() }
 
-// String returns the addresses given to Dial, separated by commas.
-func (c *Cluster) String() string { return strings.Join(c.Nodes(), ",") }
+// Addresses returns the addresses given to Dial, separated by commas.
+func (c *Cluster) Addresses() string { return strings.Join(c.Nodes(), ",") }
+
+// String returns the addresses as one word of a printed command. They may come from a link's definition.
+func (c *Cluster) String() string { return shell.Word(c.Addresses()) }
 
 // Close closes the connections.
 func (c *Cluster) Close() error { return c.nodes.Close() }

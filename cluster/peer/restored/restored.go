@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
@@ -101,7 +102,7 @@ func (n Namespace) Refusal(ctx context.Context, partition uint32) (*changefeed.E
 // Choice names the two commands that decide. cluster is the id of the namespace's cluster.
 func (n Namespace) Choice(cluster string) string {
 	command := fmt.Sprintf("zankv-repair restored --nodes %s --namespace %s --no-confirm",
-		strings.Join(n.Cluster.Nodes(), ","), n.Name)
+		shell.Word(strings.Join(n.Cluster.Nodes(), ",")), n.Name)
 	return fmt.Sprintf("if the other cluster has the current data, delete all that was restored or written in %[1]s "+
 		"with `%[2]s --discard`; if %[1]s has it, let its keys overwrite the other cluster's with `%[2]s --keep`",
 		cluster, command)

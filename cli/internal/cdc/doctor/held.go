@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
@@ -21,7 +22,7 @@ const codeHeld changefeed.Code = "expired-keys-held"
 // namespaceLinks is a cluster's view of the links of one namespace.
 type namespaceLinks struct {
 	top       *replaypb.TopologyResponse
-	nodes     string // gRPC addresses of the cluster
+	nodes     string // gRPC addresses of the cluster, as one word for a shell
 	namespace string
 	places    []*replaypb.PlacesResponse
 	feeds     []feeds.Status
@@ -86,7 +87,7 @@ func (l namespaceLinks) restartTo(cluster string) string {
 	case spec.Paused:
 		return "resume it: " + resumeCommand(l.nodes, spec.ID)
 	default:
-		return "if no syncer runs: " + l.syncCommand(l.nodes, nodes)
+		return "if no syncer runs: " + l.syncCommand(l.nodes, shell.Word(nodes))
 	}
 }
 
@@ -95,6 +96,7 @@ func (l namespaceLinks) restartFrom(cluster string) string {
 	if spec == nil {
 		return "start or resume the link; doctor in " + cluster + " shows how"
 	}
+	nodes = shell.Word(nodes)
 	return fmt.Sprintf("if it is paused: %s. If no syncer runs: %s",
 		resumeCommand(nodes, syncer.ChangefeedID(l.namespace, l.top.Cluster)), l.syncCommand(nodes, l.nodes))
 }

@@ -100,7 +100,7 @@ func (f *files) withUndo(ctx context.Context, r *run, d *database, suffix string
 	undo := f.open[path]
 	if undo == nil {
 		undo, err = apply.ExtendUndo(path, plan.Head{
-			Namespace: d.Home, A: plan.Party{Cluster: r.b.ID, Nodes: r.b.String()}, B: plan.Party{Cluster: r.a.ID},
+			Namespace: d.Home, A: plan.Party{Cluster: r.b.ID, Nodes: r.b.Addresses()}, B: plan.Party{Cluster: r.a.ID},
 		})
 		if err != nil {
 			return err

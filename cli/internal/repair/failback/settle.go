@@ -195,8 +195,8 @@ func (s *settling) writePlan(name string, lines []*plan.Entry) error {
 		return err
 	}
 	w, err := plan.Create(path, plan.Head{
-		Namespace: name, A: plan.Party{Cluster: s.a.ID, Nodes: s.a.String()},
-		B: plan.Party{Cluster: s.b.ID, Nodes: s.b.String()},
+		Namespace: name, A: plan.Party{Cluster: s.a.ID, Nodes: s.a.Addresses()},
+		B: plan.Party{Cluster: s.b.ID, Nodes: s.b.Addresses()},
 	}, "a failback")
 	if err != nil {
 		return err

@@ -7,13 +7,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cluster/partition/primacy"
 )
 
 // Cluster is a namespace in a cluster that has answered.
 type Cluster struct {
 	*primacy.Side
-	// Nodes are gRPC addresses, separated by commas, and HTTP is a node's address. Both are for commands.
+	// Nodes are gRPC addresses as one word for a shell, and HTTP is a node's address. Both are for commands.
 	Nodes, HTTP string
 	// Neighbours are the clusters that it replicates with in either direction. Targets take its changes.
 	Neighbours, Targets []string
@@ -120,7 +121,7 @@ func (n *namespace) judge() Verdict {
 func (n *namespace) unfinished(a *Cluster) {
 	s := a.Switch
 	b := cmp.Or(n.find(s.To.Cluster), &Cluster{Side: &primacy.Side{Cluster: s.To.Cluster},
-		Nodes: strings.Join(s.Nodes, ",")})
+		Nodes: shell.Word(strings.Join(s.Nodes, ","))})
 	names, committed := n.siblings(a)
 	command := fmt.Sprintf("zankv-repair switchover --from %s --to %s --namespace %s", a.Nodes, b.Nodes, names)
 	forward := Next(a.Side, b.Side, Intent{Switch: s.ID})

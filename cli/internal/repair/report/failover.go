@@ -40,8 +40,8 @@ func (f *Failover) Report(ctx context.Context) (*Report, error) {
 		return nil, err
 	}
 	f.Namespaces = links.WithDatabases(to, f.Namespaces)
-	if report.toNodes = f.To.String(); f.From.Cluster != nil {
-		report.fromNodes = f.From.String()
+	if report.toNodes = f.To.Addresses(); f.From.Cluster != nil {
+		report.fromNodes = f.From.Addresses()
 	}
 	report.namespaces, report.top = links.Homes(to, f.Namespaces), to
 	report.linkOptions, report.switchOptions = f.LinkOptions, f.SwitchOptions

@@ -48,7 +48,7 @@ func (report *Report) survivors(b *bytes.Buffer) {
 	for _, r := range report.Relayed {
 		say("\nThe changes of %s came through %s, up to %s.", r.Namespace, strings.Join(r.Via, ", "), r.Time)
 	}
-	nodes := []string{report.toNodes}
+	nodes := []string{NodesOf(report.To, report.toNodes)}
 	for _, id := range report.Others {
 		nodes = append(nodes, NodesOf(id, ""))
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cdc/base/durable"
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/repair/links"
 	"github.com/zankv/zankv/cli/internal/term"
@@ -75,7 +76,8 @@ func part(p *Checkpoint) string {
 
 // advice writes the commands with which the dead cluster joins in again.
 func (report *Report) advice(b *bytes.Buffer) {
-	from, to, all := NodesOf(report.From, report.fromNodes), report.toNodes, strings.Join(report.namespaces, ",")
+	from, to := NodesOf(report.From, report.fromNodes), NodesOf(report.To, report.toNodes)
+	all := strings.Join(report.namespaces, ",")
 	say := func(format string, args ...any) { fmt.Fprintf(b, format+"\n", args...) }
 	say("\nWhen %s is back, one command saves its unsent writes, repairs both clusters and switches back:\n",
 		report.From)
@@ -127,7 +129,7 @@ func (report *Report) advice(b *bytes.Buffer) {
 
 // NodesOf returns the addresses of a cluster's nodes, or a placeholder if they aren't known.
 func NodesOf(cluster, nodes string) string {
-	return cmp.Or(nodes, "NODE-OF-"+cluster+":12382")
+	return shell.Word(cmp.Or(nodes, "NODE-OF-"+cluster+":12382"))
 }
 
 // Read reads path.json.

@@ -83,7 +83,7 @@ func Run(ctx context.Context, o *Options) (*Summary, error) {
 	return summary, durable.Replace(o.Plan, file, func(file *os.File) error {
 		out := bufio.NewWriter(file)
 		head := plan.Head{
-			Namespace: o.Live.Namespace, A: plan.Party{Cluster: o.Live.Cluster(), Nodes: o.Live.Peer.String()},
+			Namespace: o.Live.Namespace, A: plan.Party{Cluster: o.Live.Cluster(), Nodes: o.Live.Peer.Addresses()},
 		}
 		_, _ = out.Write(plan.AppendHead(nil, head, planNotes...)) // Flush returns the error
 		for _, p := range pasts {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/nodeapi"
@@ -22,7 +23,7 @@ func (g Growth) unchosen(spec *changefeed.Spec) []nodeapi.Obstacle {
 		Reason: "changefeed " + id + ": choose whether its topic keeps its partitions (--on-growth keep), " +
 			"or gets more (--on-growth add)",
 		Remedy: fmt.Sprintf("zankv-cdc changefeed update --nodes %s -c %s --on-growth keep --no-confirm",
-			strings.Join(nodes[:min(len(nodes), 3)], ","), id),
+			shell.Word(strings.Join(nodes[:min(len(nodes), 3)], ",")), id),
 	}}
 }
 
