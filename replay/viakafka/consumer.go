@@ -80,7 +80,7 @@ func OpenConsumer(ctx context.Context, o ConsumerOptions) (*Consumer, error) {
 	c := &Consumer{o: o, log: o.Logger, topics: t, acked: make(chan struct{}, 1)}
 	c.mu.parts, c.mu.acks = map[partitionKey]*part{}, map[ackKey]ack{}
 	c.target = dial(o.Nodes, o.Dial, o.Logger)
-	if err = t.check(ctx, nil); err == nil {
+	if err = t.check(ctx, nil, nil); err == nil {
 		err = c.awaitCatalog(ctx)
 	}
 	if err != nil {
@@ -151,7 +151,7 @@ func (c *Consumer) Check(ctx context.Context, namespaces []string) error {
 	entries := slices.DeleteFunc(slices.Clone(c.catalog.Load().directory), func(e Entry) bool {
 		return !slices.Contains(namespaces, e.Name)
 	})
-	if err := c.topics.check(ctx, entries); err != nil {
+	if err := c.topics.check(ctx, entries, nil); err != nil {
 		return err
 	}
 	for _, e := range entries {

@@ -21,37 +21,66 @@ func grownSince(tail *header, places *replaypb.PlacesResponse, partitions uint32
 		0 < tail.partitions && tail.partitions < partitions && partitions%tail.partitions == 0
 }
 
-// formerCount returns the partitions that a namespace's log topic is made for, if it has grown since. Otherwise it
-// returns 0, and the callers' own checks say what is wrong with the topic.
-func (p *Producer) formerCount(ctx context.Context, namespace string, partitions uint32) uint32 {
-	log, err := p.existing.shelf(ctx, address{kindLog, namespace}, 0, 0)
+// formerCount returns the fewest partitions that a namespace's topics may have because they are from before a growth.
+// Without a growth, or if the log holds the records of a source that was rebuilt since, it returns 0. The callers' own
+// checks then say what is wrong with a topic.
+func (p *Producer) formerCount(ctx context.Context, e Entry) uint32 {
+	tail, err := p.logTail(ctx, e.Name)
 	if err != nil {
 		return 0
 	}
-	tail, err := log.tail(ctx, p.o.Cluster)
-	if err != nil || tail == nil || tail.partitions >= partitions {
+	if tail != nil && tail.partitions != e.Partitions {
+		if places, err := p.places(ctx, e.Name, 0); err != nil || !grownSince(tail, places, e.Partitions) {
+			return 0
+		}
+		return tail.partitions
+	}
+	// No record is from before a growth. A database lists no growth from before its creation, but its home does.
+	home, err := p.source.Recent(ctx, e.Home)
+	if err != nil || len(home.Growths) == 0 {
 		return 0
 	}
-	if places, err := p.places(ctx, namespace, 0); err != nil || !grownSince(tail, places, partitions) {
-		return 0
-	}
-	return tail.partitions
+	return home.Growths[0].GetFrom()
 }
 
-// logShelf opens a partition of a namespace's log. After a growth, it adds the partitions that the topics lack.
-func (p *Producer) logShelf(ctx context.Context, namespace string, partition, partitions uint32) (*shelf, error) {
-	log := address{kindLog, namespace}
-	s, refusal := p.topics.shelf(ctx, log, partition, partitions)
-	if !errors.Is(refusal, kafka.ErrRefused) || p.formerCount(ctx, namespace, partitions) == 0 {
-		return s, refusal
+// logTail returns the last record in the first partition of a namespace's log, or nil if it has none or is missing.
+func (p *Producer) logTail(ctx context.Context, namespace string) (*header, error) {
+	log, err := p.existing.shelf(ctx, address{kindLog, namespace}, 0, 0)
+	var tail *header
+	if err == nil {
+		tail, err = log.tail(ctx, p.o.Cluster)
 	}
-	for _, a := range []address{{kindState, namespace}, log} { // the log comes last, because its refusal leads here
-		if err := p.topics.client.AddPartitions(ctx, p.topics.name(a), partitions); err != nil {
+	if errors.Is(err, kafka.ErrNoTopic) {
+		return nil, nil
+	}
+	return tail, err
+}
+
+// widen adds the partitions that a namespace's topics lack after a growth. Whoever opens a topic reports a failure.
+func (p *Producer) widen(ctx context.Context, e Entry) {
+	narrow := p.existing.refusing(ctx, e)
+	if len(narrow) == 0 || p.formerCount(ctx, e) == 0 {
+		return
+	}
+	for _, a := range narrow { // the catalog lists a growth when the log has its partitions, so that is last
+		if err := p.topics.client.AddPartitions(ctx, p.topics.name(a), e.Partitions); err != nil {
 			p.log.Warn("a topic can't get the partitions of a namespace that has grown", "topic", p.topics.name(a), "err", err)
-			return nil, refusal
+			return
 		}
 	}
-	return p.topics.shelf(ctx, log, partition, partitions)
+}
+
+// logShelf opens a partition of a namespace's log, and widens its topics.
+func (p *Producer) logShelf(ctx context.Context, e Entry, partition uint32) (*shelf, error) {
+	log := address{kindLog, e.Name}
+	s, err := p.topics.shelf(ctx, log, partition, e.Partitions)
+	if err != nil && !errors.Is(err, kafka.ErrRefused) {
+		return nil, err
+	}
+	if p.widen(ctx, e); err == nil { // a log that was created anew is wider than its state topic
+		return s, nil
+	}
+	return p.topics.shelf(ctx, log, partition, e.Partitions)
 }
 
 // announceGrowth returns nil when the catalog lists a namespace's new partitions. That comes before their first

@@ -46,16 +46,16 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	if err != nil {
 		return nil, err
 	}
-	log, err := p.logShelf(ctx, name, t.Partition, t.Partitions)
-	if err != nil {
-		return nil, err
-	}
 	entries, err := p.describe(ctx, []string{name})
 	if err != nil {
 		return nil, err
 	}
 	if n := entries[0].Partitions; n != t.Partitions { // the history may be that of a partition with other keys
 		return nil, sourceDown(nil, "%s has %d partitions, not %d", name, n, t.Partitions)
+	}
+	log, err := p.logShelf(ctx, entries[0], t.Partition)
+	if err != nil {
+		return nil, err
 	}
 	head := header{
 		cluster: p.o.Cluster, namespace: name, hash: entries[0].Hash, partition: t.Partition, partitions: t.Partitions,

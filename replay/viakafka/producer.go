@@ -1,13 +1,11 @@
 package viakafka
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -87,11 +85,15 @@ func (p *Producer) Check(ctx context.Context, namespaces []string) error {
 	if err != nil {
 		return err
 	}
-	needed := slices.Clone(entries)
-	for i, e := range needed {
-		needed[i].Partitions = cmp.Or(p.formerCount(ctx, e.Name, e.Partitions), e.Partitions) // a writer adds the others
+	fewer := map[address]uint32{}
+	for _, e := range entries {
+		if n := p.formerCount(ctx, e); n != 0 {
+			for _, a := range p.existing.refusing(ctx, e) {
+				fewer[a] = n // a writer adds the others
+			}
+		}
 	}
-	if err := p.topics.check(ctx, needed); err != nil {
+	if err := p.topics.check(ctx, entries, fewer); err != nil {
 		return err
 	}
 	all := []address{{kind: kindCatalog}, {kind: kindAcks}}
@@ -170,10 +172,11 @@ func (p *Producer) Create(ctx context.Context, namespace string) (uint32, error)
 	if err != nil {
 		return 0, err
 	}
-	for _, a := range []address{{kindLog, namespace}, {kindState, namespace}} {
-		if _, err := p.topics.shelf(ctx, a, 0, entries[0].Partitions); err != nil {
-			return entries[0].Partitions, err
-		}
+	if _, err := p.logShelf(ctx, entries[0], 0); err != nil {
+		return entries[0].Partitions, err
+	}
+	if _, err := p.topics.shelf(ctx, address{kindState, namespace}, 0, entries[0].Partitions); err != nil {
+		return entries[0].Partitions, err
 	}
 	_, err = p.topics.shelf(ctx, address{kind: kindAcks}, 0, 1)
 	return entries[0].Partitions, err

@@ -3,7 +3,6 @@ package viakafka
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -13,7 +12,6 @@ import (
 	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cdc/event/library"
-	"github.com/zankv/zankv/cdc/kafka"
 )
 
 const (
@@ -84,20 +82,17 @@ func (p *Producer) keepWhileLogged(ctx context.Context, entries []Entry, old Ent
 	if found && entries[i].equal(old) {
 		return entries, nil
 	}
-	var tail *header
-	log, err := p.existing.shelf(ctx, address{kindLog, old.Name}, 0, 0)
-	if err == nil {
-		tail, err = log.tail(ctx, p.o.Cluster)
-	}
+	tail, err := p.logTail(ctx, old.Name)
 	switch {
-	case errors.Is(err, kafka.ErrNoTopic):
+	case tail == nil && err == nil && found:
+		p.widen(ctx, entries[i]) // a consumer refuses topics with fewer partitions than the catalog lists
 		return entries, nil
 	case tail == nil || tail.partitions != old.Partitions || tail.hash != old.Hash:
 		return entries, err
 	case !found:
 		return slices.Insert(entries, i, old), nil
 	case entries[i].descendsFrom(tail):
-		if _, err := p.existing.get(ctx, log.address, entries[i].Partitions, nil); err == nil {
+		if _, err := p.existing.get(ctx, address{kindLog, old.Name}, entries[i].Partitions, nil); err == nil {
 			return entries, nil // a consumer finds the former partitions through the growths
 		}
 	}

@@ -1,8 +1,10 @@
 package viakafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/zankv/zankv/cdc/kafka"
@@ -68,14 +70,24 @@ func (t *topics) needs(a address, partitions uint32) kafka.RawNeeds {
 	return n
 }
 
-// check checks rights and settings of the link's topics, without a change.
-func (t *topics) check(ctx context.Context, namespaces []Entry) error {
+// check checks rights and settings of the link's topics, without a change. fewer has lower numbers of partitions
+// that are enough for some of them.
+func (t *topics) check(ctx context.Context, namespaces []Entry, fewer map[address]uint32) error {
 	needs := []kafka.RawNeeds{t.needs(address{kind: kindCatalog}, 1), t.needs(address{kind: kindAcks}, 1)}
 	for _, n := range namespaces {
-		needs = append(needs, t.needs(address{kindLog, n.Name}, n.Partitions),
-			t.needs(address{kindState, n.Name}, n.Partitions))
+		for _, a := range []address{{kindLog, n.Name}, {kindState, n.Name}} {
+			needs = append(needs, t.needs(a, cmp.Or(fewer[a], n.Partitions)))
+		}
 	}
 	return failure(t.client.Topic(), t.client.Check(ctx, needs...))
+}
+
+// refusing returns those of a namespace's topics that exist, but don't suit it. The log comes last.
+func (t *topics) refusing(ctx context.Context, e Entry) []address {
+	return slices.DeleteFunc([]address{{kindState, e.Name}, {kindLog, e.Name}}, func(a address) bool {
+		_, err := t.get(ctx, a, e.Partitions, nil)
+		return !errors.Is(err, kafka.ErrRefused)
+	})
 }
 
 // shelf looks up a partition of a topic, which must have at least so many partitions.

@@ -280,8 +280,8 @@ func (d *drill) forget() {
 	}
 }
 
-// rebuild replaces the dead cluster. Its unsent writes are lost with its disks, as failover has warned.
-func (d *drill) rebuild(partitions int, fromBackup bool) {
+// replace builds the dead cluster anew. Its unsent writes are lost with its disks, as failover has warned.
+func (d *drill) replace(partitions int) {
 	d.unlinkAll()
 	if d.kafka != nil && partitions != d.standby.Partitions {
 		d.kafka.topics[d.standby.ID] += "2"
@@ -291,6 +291,11 @@ func (d *drill) rebuild(partitions int, fromBackup bool) {
 	d.growths.rebuilt = true
 	d.unsent, d.standby = nil, d.build(d.standby.ID, partitions)
 	d.reconnect() // with Sentinel peers it closes itself, and then refuses a restore
+}
+
+// rebuild replaces the dead cluster, and fills it.
+func (d *drill) rebuild(partitions int, fromBackup bool) {
+	d.replace(partitions)
 	if fromBackup {
 		manifests := sure(filepath.Glob("data/backup/all:*.json"))(d)
 		d.run("restore --nodes "+d.standby.GRPC+" --data "+pick(d, pick(d, manifests...), "data/backup --to latest"), 0, 3)

@@ -150,6 +150,34 @@ func (d *drill) growWithoutCreate() {
 	noFullSync()
 }
 
+// growWithoutLogTopics grows a source whose producer is stopped, and whose log topics are deleted. No record then
+// shows that the state topics are from before a growth.
+func (d *drill) growWithoutLogTopics() {
+	d.work(40)
+	d.settleLinks()
+	d.unlink(d.primary)
+	d.work(20)
+	d.kafka.deleteLogs(d.primary.ID, d.databases)
+	d.primary.AllowFullSync = true
+	d.primary.Grow(d.T, 2*d.primary.Partitions)
+	d.link(d.primary)
+	d.catchUp()
+	d.verify()
+}
+
+// growAfterRebuild grows a rebuilt cluster before its producer has written anything. Its second database is
+// created only afterwards.
+func (d *drill) growAfterRebuild() {
+	d.databases = 2
+	d.work(40)
+	d.failOver()
+	d.replace(d.standby.Partitions)
+	d.standby.Grow(d.T, 2*d.standby.Partitions)
+	d.failBack(answers{})
+	d.work(20)
+	d.verify()
+}
+
 // The syncer ends before it has saved a position in the new partitions.
 func TestDrainedLinkHasLostNothing(t *testing.T) {
 	play(t, 1, setup{partitions: [2]int{1, 1}, delay: 50 * time.Millisecond}, func(d *drill) {

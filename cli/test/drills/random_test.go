@@ -58,6 +58,12 @@ func TestDrills(t *testing.T) {
 	t.Run("growth without create", func(t *testing.T) {
 		play(t, 2, setup{broker: brokerOf(t), partitions: [2]int{1, 1}}, (*drill).growWithoutCreate)
 	})
+	t.Run("growth without log topics", func(t *testing.T) {
+		play(t, 2, setup{broker: brokerOf(t), partitions: [2]int{2, 1}}, (*drill).growWithoutLogTopics)
+	})
+	t.Run("growth after a rebuild", func(t *testing.T) {
+		play(t, 2, setup{broker: brokerOf(t), partitions: [2]int{2, 2}, failback: true}, (*drill).growAfterRebuild)
+	})
 	first := testkit.Seed(t)
 	for i := range uint64(testkit.Rounds(t, 5)) {
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
