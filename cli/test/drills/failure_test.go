@@ -58,7 +58,7 @@ func (d *drill) promote() {
 	if d.mesh {
 		line += " --from " + d.standby.ID
 	}
-	grown := func() bool { return false }
+	had, grown := d.primary.Partitions, func() bool { return false }
 	if d.growthIsDue() {
 		grown = d.growSoon(d.primary, 21*time.Second)
 	}
@@ -69,7 +69,7 @@ func (d *drill) promote() {
 		code = d.promoteAtRandom(line)
 	}
 	if grown(); code != 0 {
-		d.replaceTopics()
+		d.replaceTopics(had)
 	}
 	d.must(d.differences(d.primary))
 	d.work(24)

@@ -46,10 +46,12 @@ func (d *drill) standbyHasTopics() bool {
 	return strings.Contains(d.run("zankv-cdc changefeed list --nodes "+d.standby.GRPC, 0, 1).String(), states.id)
 }
 
-// replaceTopics begins new topics after a failover that couldn't continue them, as it advises.
-func (d *drill) replaceTopics() {
+// replaceTopics begins new topics after a failover that couldn't continue them, as it advises. The new primary
+// had so many partitions when the failover began, and may have grown before or after its check.
+func (d *drill) replaceTopics(had int) {
 	noted := d.standby.stopped.Sub(d.standby.grown) > time.Minute // a link reports the count that often
-	if d.topic == "" || d.primary.Partitions == d.standby.Partitions && noted {
+	alike := had == d.standby.Partitions && d.primary.Partitions == d.standby.Partitions
+	if d.topic == "" || alike && noted {
 		d.Fatal("failover says that data is missing")
 	}
 	for _, t := range topics {
