@@ -99,13 +99,18 @@ func (p *notified) reset() {
 
 func isNotification(heard string) bool { return strings.HasPrefix(heard, "__key") }
 
+// racesTheClock reports whether a command's repetition is a write only if a millisecond has passed.
+func racesTheClock(args [][]byte) bool {
+	return strings.HasSuffix(strings.ToLower(string(args[0])), "expire") && hasWord(args, "gt")
+}
+
 // any is do, except for commands that would lead to different contents. It repeats a write, which then often changes
 // nothing.
 func (p *notified) any(args [][]byte) {
 	p.tb.Helper()
 	if !slices.Contains([]string{"spop", "eval", "fcall"}, strings.ToLower(string(args[0]))) {
 		p.do(args)
-		if len(writtenKeys(args)) > 0 {
+		if len(writtenKeys(args)) > 0 && !racesTheClock(args) {
 			p.do(args)
 		}
 	}
