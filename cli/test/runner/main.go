@@ -26,7 +26,7 @@ func main() {
 	r := newReport(os.Stdout, flag.Arg(0) == shortSuite)
 	var err error
 	if flag.Arg(0) == "-" {
-		err = r.read(os.Stdin)
+		err = r.read(os.Stdin, func() {})
 	} else {
 		err = runSuite(flag.Arg(0), *race, r)
 	}
@@ -50,10 +50,12 @@ func runSuite(suite string, race bool, r *report) error {
 		r.expect(len(b.packages), b.tests)
 	}
 	fmt.Printf("compiling and running %d tests\n", len(r.pending))
-	for _, b := range batches {
-		err = errors.Join(err, run(goTest(suite, b), r))
+	s, errs := newSchedule(runtime.GOMAXPROCS(0)), make([]error, len(batches))
+	for i, b := range batches {
+		s.start(b, func(ended func()) { errs[i] = run(goTest(suite, b), r, ended) })
 	}
-	return err
+	s.wait()
+	return errors.Join(errs...)
 }
 
 // goTest returns a batch's command. It runs two packages for each core, because many wait for disks
@@ -79,7 +81,7 @@ func goTest(suite string, b *batch) *exec.Cmd {
 	return cmd
 }
 
-func run(cmd *exec.Cmd, r *report) error {
+func run(cmd *exec.Cmd, r *report, ended func()) error {
 	cmd.Stderr = os.Stderr
 	events, err := cmd.StdoutPipe()
 	if err != nil {
@@ -88,7 +90,7 @@ func run(cmd *exec.Cmd, r *report) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	if err := errors.Join(r.read(events), events.Close(), cmd.Wait()); err != nil {
+	if err := errors.Join(r.read(events, ended), events.Close(), cmd.Wait()); err != nil {
 		return fmt.Errorf("go test: %w", err)
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 )
 
 // event is a line of `go test -json`; see `go doc test2json`.
@@ -17,13 +18,15 @@ type event struct {
 	Elapsed float64
 }
 
+func (e event) isResult() bool { return e.Action == "pass" || e.Action == "fail" || e.Action == "skip" }
+
 type testName struct{ pkg, test string }
 
 // report turns the events of go test into the lines that matter.
 type report struct {
+	mu       sync.Mutex // orders the events of concurrent calls of read
 	out      io.Writer
 	short    bool
-	output   map[testName]*strings.Builder // of running tests
 	skipped  []testName
 	failures []failure
 	failed   bool
@@ -46,10 +49,7 @@ const beginningLines, beginningWidth = 12, 600
 
 // newReport returns a report that writes to out. With short it accepts skipped tests.
 func newReport(out io.Writer, short bool) *report {
-	return &report{
-		out: out, short: short, output: map[testName]*strings.Builder{}, pending: map[testName]bool{},
-		took: durations{},
-	}
+	return &report{out: out, short: short, pending: map[testName]bool{}, took: durations{}}
 }
 
 // expect adds tests that must run, and the number of their packages.
@@ -60,17 +60,19 @@ func (r *report) expect(packages int, tests []testName) {
 	}
 }
 
-// read takes events until in ends, and prints results at once.
-func (r *report) read(in io.Reader) error {
+// read takes events until in ends, and prints results at once. It calls ended after each package.
+func (r *report) read(in io.Reader, ended func()) error {
+	c := call{r, map[testName]*strings.Builder{}}
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, 64<<20)
 	for lines.Scan() {
 		var e event
 		if err := json.Unmarshal(lines.Bytes(), &e); err != nil {
-			fmt.Fprintln(r.out, lines.Text()) // not from test2json: a build message of the go command
-			continue
+			e = event{Action: "build-output", Output: lines.Text() + "\n"} // a message of the go command
 		}
-		r.add(e)
+		if c.add(e); e.isResult() && e.Test == "" {
+			ended()
+		}
 	}
 	if err := lines.Err(); err != nil {
 		return fmt.Errorf("read test events: %w", err)
@@ -103,57 +105,65 @@ func (r *report) finish() bool {
 	return !r.failed && len(r.skipped) == 0 && len(r.pending) == 0 && r.passed > 0
 }
 
-func (r *report) add(e event) {
+// call adds the events of one go test to a report. Two calls may run tests of one package at once.
+type call struct {
+	*report
+	output map[testName]*strings.Builder // of running tests
+}
+
+func (c call) add(e event) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	t := testName{e.Package, e.Test}
 	switch e.Action {
 	case "output":
-		r.keep(t, e.Output)
+		c.keep(t, e.Output)
 	case "build-output":
-		fmt.Fprint(r.out, e.Output)
+		fmt.Fprint(c.out, e.Output)
 	case "fail", "build-fail":
-		r.failed = true
-		r.tell(t)
-		if kept := r.output[t]; t.test != "" && kept != nil {
-			r.failures = append(r.failures, failure{t, beginning(kept.String())})
+		c.failed = true
+		c.tell(t)
+		if kept := c.output[t]; t.test != "" && kept != nil {
+			c.failures = append(c.failures, failure{t, beginning(kept.String())})
 		}
 		if t.test == "" {
-			r.tellUnfinished(t.pkg)
+			c.tellUnfinished(t.pkg)
 		}
 	case "skip":
 		if e.Test != "" { // a package without tests isn't a skipped test
-			r.skipped = append(r.skipped, t)
-			if !r.short {
-				r.tell(t)
+			c.skipped = append(c.skipped, t)
+			if !c.short {
+				c.tell(t)
 			}
 		}
 	case "pass":
 		if e.Test != "" {
-			r.passed++
+			c.passed++
 		}
 	}
-	if e.Action == "pass" || e.Action == "fail" || e.Action == "skip" {
-		delete(r.output, t)
-		delete(r.pending, t)
+	if e.isResult() {
+		delete(c.output, t)
+		delete(c.pending, t)
 		if e.Test == "" {
-			r.took[e.Package] += e.Elapsed
+			c.took[e.Package] += e.Elapsed
 		}
 	}
 }
 
 // keep prints a package's closing line at once, and buffers a test's output until the test's result
 // is known. A package's output outside of tests, such as a panic, is printed if the package fails.
-func (r *report) keep(t testName, text string) {
+func (c call) keep(t testName, text string) {
 	if t.test == "" && closing(text) {
-		if r.done++; r.packages > 0 {
-			text = fmt.Sprintf("%s\t[%d/%d]\n", strings.TrimSuffix(text, "\n"), r.done, r.packages)
+		if c.done++; c.packages > 0 {
+			text = fmt.Sprintf("%s\t[%d/%d]\n", strings.TrimSuffix(text, "\n"), c.done, c.packages)
 		}
-		fmt.Fprint(r.out, text)
+		fmt.Fprint(c.out, text)
 		return
 	}
-	if r.output[t] == nil {
-		r.output[t] = &strings.Builder{}
+	if c.output[t] == nil {
+		c.output[t] = &strings.Builder{}
 	}
-	r.output[t].WriteString(text)
+	c.output[t].WriteString(text)
 }
 
 func closing(line string) bool {
@@ -165,18 +175,18 @@ func closing(line string) bool {
 	return false
 }
 
-func (r *report) tell(t testName) {
-	if kept := r.output[t]; kept != nil {
-		fmt.Fprint(r.out, kept.String())
+func (c call) tell(t testName) {
+	if kept := c.output[t]; kept != nil {
+		fmt.Fprint(c.out, kept.String())
 	}
 }
 
 // tellUnfinished prints the output of tests that a panic or a timeout cut off.
-func (r *report) tellUnfinished(pkg string) {
-	for t := range r.output {
+func (c call) tellUnfinished(pkg string) {
+	for t := range c.output {
 		if t.pkg == pkg && t.test != "" {
-			r.tell(t)
-			delete(r.output, t)
+			c.tell(t)
+			delete(c.output, t)
 		}
 	}
 }

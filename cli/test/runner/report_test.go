@@ -21,7 +21,7 @@ func TestShortCountsSkippedTests(t *testing.T) {
 `
 	var out strings.Builder
 	r := newReport(&out, true)
-	err, ok := r.read(strings.NewReader(in)), r.finish()
+	err, ok := r.read(strings.NewReader(in), func() {}), r.finish()
 	if want := "1 tests passed; 1 that need another process are left out\n"; err != nil || !ok || out.String() != want {
 		t.Errorf("got %t, %v and %q, want %q", ok, err, out.String(), want)
 	}
@@ -34,7 +34,7 @@ func TestMissingTestFails(t *testing.T) {
 	var out strings.Builder
 	r := newReport(&out, false)
 	r.expect(2, []testName{{"p", "TestA"}, {"q", "TestA"}})
-	err, ok := r.read(strings.NewReader(in)), r.finish()
+	err, ok := r.read(strings.NewReader(in), func() {}), r.finish()
 	if want := "ok  \tp\t0.1s\t[1/2]\ndidn't run: q TestA\n"; err != nil || ok || out.String() != want {
 		t.Errorf("got %t, %v and %q, want %q", ok, err, out.String(), want)
 	}
@@ -76,7 +76,7 @@ func TestReport(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			var out strings.Builder
 			r := newReport(&out, false)
-			err, ok := r.read(strings.NewReader(c.in)), r.finish()
+			err, ok := r.read(strings.NewReader(c.in), func() {}), r.finish()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -90,7 +90,7 @@ func TestReport(t *testing.T) {
 // A package may run in two batches, with and without the race detector.
 func TestSlowestPackages(t *testing.T) {
 	var out strings.Builder
-	r := newReport(&out, false)
+	r := call{report: newReport(&out, false)}
 	for i := range 12 {
 		r.add(event{Action: "pass", Package: fmt.Sprint("p", i), Elapsed: float64(i)})
 	}
@@ -100,5 +100,26 @@ func TestSlowestPackages(t *testing.T) {
 	got := out.String()
 	if !strings.HasPrefix(got, "slowest packages:\n    21 s  p1\n    11 s  p11\n") || !strings.HasSuffix(got, " p3\n") {
 		t.Errorf("got %q", got)
+	}
+}
+
+// A package's batches with and without the race detector may overlap. One that passes must not take
+// the other's panic with it.
+func TestOverlappingCalls(t *testing.T) {
+	const failing = `{"Action":"output","Package":"p","Output":"panic: early\n"}
+{"Action":"pass","Package":"q","Test":"TestA"}
+{"Action":"pass","Package":"q"}
+{"Action":"fail","Package":"p"}
+`
+	var out strings.Builder
+	r, ended := newReport(&out, false), 0
+	err := r.read(strings.NewReader(failing), func() {
+		ended++
+		if err := r.read(strings.NewReader(`{"Action":"pass","Package":"p"}`), func() {}); err != nil {
+			t.Error(err)
+		}
+	})
+	if ok := r.finish(); err != nil || ok || ended != 2 || out.String() != "panic: early\n" {
+		t.Errorf("got %t, %v, %d ended packages and %q", ok, err, ended, out.String())
 	}
 }
