@@ -23,7 +23,7 @@ FAST := -gcflags=all=-dwarf=false
 export GOFLAGS := $(filter-out -buildvcs=% -trimpath $(FAST),$(GOFLAGS)) -buildvcs=false -trimpath $(FAST)
 
 .PHONY: help run demo build dist test test-system test-race quick stress check conformance containers fuzz bench soak proto rocksdb kafka s3
-.PHONY: deps deps-run deps-main deps-check deps-test clean
+.PHONY: deps deps-run deps-main deps-check deps-test ahead clean
 
 # The suites have real timeouts, and the installers share apt's lock.
 .NOTPARALLEL:
@@ -70,6 +70,11 @@ stress: deps-test ## repeat tests while all cores are busy (PKG=./cluster/resp R
 
 check: deps-check ## formatting, linters for Go, C, shell, Python and JavaScript, import rules, public API, generated code
 	@.ci/check
+
+# The slow parts of deps-test and check, whose results are cached. .ci/run starts them beside the tests.
+ahead:
+	@deployments/toolchain/s3/install.sh
+	@.ci/analyse
 
 conformance: deps ## compare with current Redis and Valkey, and record their newer replies; needs micromamba
 	@.ci/conformance

@@ -28,6 +28,7 @@ trap 'rm -rf "$work"' EXIT
 echo "s3: building a server for tests into $home, which takes a minute or two" >&2
 PATH=$("$here/../go/install.sh" --path)
 mkdir "$work/home"
-GOFLAGS='-mod=readonly -buildvcs=false' nice go build -C "$here" -ldflags='-s -w' -o "$work/home/versitygw" \
+# With make's GOFLAGS, the standard library is already in the build cache.
+GOGC=400 nice go build -C "$here" -mod=readonly -buildvcs=false -ldflags='-s -w' -o "$work/home/versitygw" \
   github.com/versity/versitygw/cmd/versitygw > "$work/log" 2>&1 || { cat "$work/log" >&2; echo "s3: go build failed" >&2; exit 1; }
 [ -d "$home" ] || mv -T "$work/home" "$home"
