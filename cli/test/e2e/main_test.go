@@ -3,10 +3,8 @@ package e2e
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -48,10 +46,7 @@ func run(m *testing.M) (code int, err error) {
 	if len(os.Args) > 1 && os.Args[1] == goSuiteArg {
 		return 0, runGoSuite(os.Args[2:])
 	}
-	// Most tests wait for other processes. The flag -parallel overrides this.
-	if err := flag.Set("test.parallel", fmt.Sprint(3*runtime.GOMAXPROCS(0))); err != nil {
-		return 1, err
-	}
+	testkit.MostlyWaiting()
 	dir, err := os.MkdirTemp("", "zankv-e2e")
 	if err != nil {
 		return 1, err

@@ -20,5 +20,5 @@
 // TestMixedVersions builds releases 1.2.0 and 1.1.0 from the git history, and switches between clusters with
 // programs of those and of the current version. TestGrownTopics continues Kafka topics that 1.2.0 has grown.
 //
-//zankv:test system norace
+//zankv:test system first norace
 package released

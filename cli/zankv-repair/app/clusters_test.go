@@ -1,4 +1,4 @@
-//zankv:test norace
+//zankv:test first norace
 package app
 
 import (

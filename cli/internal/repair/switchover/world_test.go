@@ -1,3 +1,4 @@
+//zankv:test first
 package switchover_test
 
 import (
