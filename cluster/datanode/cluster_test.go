@@ -97,8 +97,25 @@ func (w *network) startCluster(nodes, partitions, replicas, off int, tune func(*
 	for _, n := range c.nodes {
 		must(t, n.Serves(ctx, "default"))
 	}
-	c.settle() // a majority elects a leader, and the other replicas may still be opening
+	c.awaitFollowers(uint32(partitions))
 	return c
+}
+
+// awaitFollowers returns when all replicas know their leaders. A majority elects a leader while the
+// other replicas may still be opening, and those hear of it only with its next heartbeat.
+func (c *testCluster) awaitFollowers(partitions uint32) {
+	c.t.Helper()
+	testkit.Eventually(c.t, "all replicas know their leaders", func() bool {
+		c.settle()
+		for _, n := range c.nodes {
+			for number := range partitions {
+				if r := n.replica("default", number); r != nil && r.Progress().Term == 0 {
+					return false
+				}
+			}
+		}
+		return true
+	})
 }
 
 func (c *testCluster) start(dir string, off bool) *testNode {
