@@ -206,7 +206,6 @@ func (p *pair) backUp(flags ...string) []string {
 
 func TestApplicationMatrix(t *testing.T) {
 	testkit.NeedsProcess(t)
-	t.Parallel()
 	w, turns := newWorld(t), make(chan struct{}, pathsAtOnce)
 	for _, m := range moves {
 		t.Run(m.name, func(t *testing.T) {

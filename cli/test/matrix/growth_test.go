@@ -85,7 +85,6 @@ func whileBothGrow(tr *trip) end {
 // TestPositionsAcrossGrowths has one backup from before two growths, and readers with positions from then.
 func TestPositionsAcrossGrowths(t *testing.T) {
 	testkit.NeedsProcess(t)
-	t.Parallel()
 	w := newWorld(t)
 	a := w.cluster(t, "dc-a", 1)
 	tr := &trip{T: t, world: w, story: &story{cluster: a}}
@@ -176,7 +175,6 @@ func TestPositionsAcrossGrowths(t *testing.T) {
 // TestCompactedTopicAcrossGrowth expects the last record of each key, in the topic's only partition.
 func TestCompactedTopicAcrossGrowth(t *testing.T) {
 	testkit.NeedsProcess(t)
-	t.Parallel()
 	w := newWorld(t)
 	a := w.cluster(t, "dc-a", 1)
 	tr := &trip{T: t, world: w}

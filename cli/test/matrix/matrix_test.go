@@ -49,7 +49,7 @@ func (p *path) carried(kinds []kind) []kind {
 }
 
 // pathsAtOnce bounds the paths with clusters of their own that run at the same time.
-const pathsAtOnce = 3
+const pathsAtOnce = 5
 
 func TestMatrix(t *testing.T) {
 	testkit.NeedsProcess(t)
