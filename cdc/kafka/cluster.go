@@ -133,7 +133,7 @@ func (cl *cluster) withAny(ctx context.Context, do func(*conn) error) error {
 	var failures []error
 	for _, addr := range cl.addresses() {
 		err := cl.with(ctx, addr, do)
-		if err == nil || ctx.Err() != nil {
+		if err == nil || ended(ctx) != nil {
 			return err
 		}
 		failures = append(failures, err)

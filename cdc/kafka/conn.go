@@ -98,7 +98,11 @@ func (d *dialer) dial(ctx context.Context, addr string) (*conn, error) {
 func (c *conn) introduce(ctx context.Context) error {
 	if t, ok := c.Conn.(*tls.Conn); ok {
 		if err := t.HandshakeContext(ctx); err != nil {
-			return &authError{fmt.Errorf("TLS: %w", err)}
+			err = fmt.Errorf("TLS: %w", err)
+			if ctx.Err() != nil { // a slow broker has refused nothing
+				return err
+			}
+			return &authError{err}
 		}
 	}
 	answer, err := c.roundTrip(ctx, &apiversions.Request{})
@@ -213,14 +217,14 @@ func (c *conn) bound(ctx context.Context) func() {
 		deadline = d
 	}
 	c.SetDeadline(deadline)
-	ended := make(chan struct{})
+	interrupted := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		c.SetDeadline(time.Unix(1, 0))
-		close(ended)
+		close(interrupted)
 	})
 	return func() {
 		if !stop() {
-			<-ended
+			<-interrupted
 		}
 	}
 }
@@ -228,7 +232,7 @@ func (c *conn) bound(ctx context.Context) func() {
 // explain returns ctx's error if ctx has ended, because err is then only a consequence. Otherwise
 // it returns err.
 func (c *conn) explain(ctx context.Context, err error) error {
-	if e := ctx.Err(); e != nil {
+	if e := ended(ctx); e != nil {
 		return fmt.Errorf("%w (%w)", e, err)
 	}
 	return err

@@ -117,7 +117,7 @@ func (c *RawClient) remedy(err error) (remedy string, kind error) {
 		return "check sasl, user and the password or token against the settings of the brokers' listener", ErrRefused
 	case errors.Is(err, errNotKafka):
 		return "correct the address or the option tls in the URI", ErrRefused
-	case auth != nil && !answerOverdue(err) || !c.reached.Load() && (wasClosed(err) || tlsAlert(err)):
+	case auth != nil || !c.reached.Load() && (wasClosed(err) || tlsAlert(err)):
 		if !c.reached.Load() {
 			kind = ErrRefused
 		}
@@ -141,7 +141,7 @@ func (c *RawClient) remedy(err error) (remedy string, kind error) {
 // brokenHandshake reports whether the connection failed during TLS or SASL, without a refusal.
 func brokenHandshake(err error) bool {
 	var auth *authError
-	return errors.As(err, &auth) && (wasClosed(err) || errors.Is(err, io.ErrUnexpectedEOF) || answerOverdue(err))
+	return errors.As(err, &auth) && (wasClosed(err) || errors.Is(err, io.ErrUnexpectedEOF))
 }
 
 // tlsAlert reports whether the broker ended a TLS connection. With TLS 1.3 it refuses a client's

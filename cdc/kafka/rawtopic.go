@@ -103,7 +103,7 @@ func (t *RawTopic) refresh(ctx context.Context, since time.Time) (*view, error) 
 	}
 	v, err := t.lookUp(ctx)
 	switch {
-	case err != nil && ctx.Err() != nil: // says nothing to other callers
+	case err != nil && ended(ctx) != nil: // says nothing to other callers
 		return nil, err
 	case errors.Is(err, kafkago.UnknownTopicOrPartition) && time.Since(t.opened) > spreadTime:
 		v.err = t.gone("was deleted")

@@ -27,10 +27,11 @@ func retry(ctx context.Context, onRetry func(error), do func(context.Context) er
 		if err == nil {
 			return nil
 		}
-		if ctx.Err() != nil && last != nil {
+		over := ended(ctx) != nil
+		if over && last != nil {
 			return errors.Join(last, err) // the cause first, then the timeout
 		}
-		if ctx.Err() != nil || !judge(err).retry {
+		if over || !judge(err).retry {
 			return err
 		}
 		last = err
@@ -41,4 +42,13 @@ func retry(ctx context.Context, onRetry func(error), do func(context.Context) er
 			return err
 		}
 	}
+}
+
+// ended returns ctx's error after a failed request. A socket may notice ctx's deadline a moment
+// before ctx does, so ended waits for a context whose deadline has passed.
+func ended(ctx context.Context) error {
+	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
+		<-ctx.Done()
+	}
+	return ctx.Err()
 }
