@@ -115,7 +115,7 @@ func (a *auditor) auditTopic(ctx context.Context, topic string, receipts map[pla
 	}
 	for at, r := range receipts {
 		if missing {
-			err = a.lose(at, r, fmt.Sprintf("topic %s was deleted", topic))
+			err = a.loseTopic(at, r)
 		} else {
 			err = a.verify(ctx, at, r, hashTopicID(found.id))
 		}

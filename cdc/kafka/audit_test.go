@@ -1,12 +1,12 @@
 package kafka
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
-
-	kafkago "github.com/segmentio/kafka-go"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
@@ -95,10 +95,46 @@ func TestDeletedTopicOfTable(t *testing.T) {
 	if lost := lossAfter(t, a); !strings.Contains(lost, "a was deleted") {
 		t.Errorf("the next owner finds %q", lost)
 	}
-	if _, err := b.admin().DeleteTopics(ctx, &kafkago.DeleteTopicsRequest{Topics: []string{topic + "a"}}); err != nil {
-		t.Fatal(err)
+	deleteTopic(t, b, topic+"a")
+	if lost := lossAfter(t, a); !strings.HasSuffix(lost, "a was deleted") {
+		t.Errorf("without the topic, the next owner finds %q", lost)
 	}
-	testkit.Eventually(t, "the missing topic", func() bool { return strings.HasSuffix(lossAfter(t, a), "was deleted") })
+}
+
+// watchedConn calls a function before each write.
+type watchedConn struct {
+	net.Conn
+	beforeWrite func()
+}
+
+func (c watchedConn) Write(b []byte) (int, error) {
+	c.beforeWrite()
+	return c.Conn.Write(b)
+}
+
+func TestDeletionDuringAudit(t *testing.T) {
+	t.Parallel()
+	for i, request := range []string{"versions", "metadata", "settings", "id", "leader"} {
+		t.Run("before-"+request, func(t *testing.T) {
+			b, topic := shared(t), topicOf(t)
+			a := spreadOwner(t, b.uri(topic, ""), 0, 1, nil)
+			appendStates(t, a, "k")
+			cl, writes := a.sink.cluster, 0
+			cl.drop(b.addr)
+			dial := cl.dialer.network
+			cl.dialer.network = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				c, err := dial(ctx, network, addr)
+				return watchedConn{c, func() {
+					if writes++; writes == i+1 {
+						deleteTopic(t, b, topic)
+					}
+				}}, err
+			}
+			if lost := lossAfter(t, a); !strings.HasSuffix(lost, "was deleted") {
+				t.Errorf("the next owner finds %q", lost)
+			}
+		})
+	}
 }
 
 // A sweep relies on the records that it reads, so it takes their receipt.

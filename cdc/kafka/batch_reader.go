@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -17,6 +18,9 @@ type batchReader struct {
 	partition uint32
 	// offset is the next offset to read. It may lie within a batch.
 	offset int64
+	// established says that all brokers should know the topic. If one doesn't, the reader fails with
+	// errNoTopic instead of waiting for it.
+	established bool
 
 	leader  string
 	buf     []byte
@@ -73,7 +77,11 @@ func (c *batchReader) fetch(ctx context.Context, wait time.Duration) (bool, erro
 func (c *batchReader) retry(ctx context.Context, do func(context.Context) error) error {
 	return retry(ctx, func(error) { c.leader = "" }, func(ctx context.Context) (err error) {
 		if c.leader == "" {
-			if c.leader, err = c.cluster.leader(ctx, c.topic, c.partition); err != nil {
+			c.leader, err = c.cluster.leader(ctx, c.topic, c.partition)
+			if c.established && errors.Is(err, kafkago.UnknownTopicOrPartition) {
+				return errNoTopic
+			}
+			if err != nil {
 				return err
 			}
 		}

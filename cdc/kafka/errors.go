@@ -124,7 +124,7 @@ func judge(err error) verdict {
 		return verdict{changefeed.CodeCorrupt, false, false, "Compare the topic's replicas; if none is whole, name another topic in the sink's URI."}
 	case errors.Is(err, errOffset):
 		return verdict{changefeed.CodeTopic, false, false, "Begin where the topic begins: what was before has expired (retention.ms, retention.bytes)."}
-	case errors.Is(err, errNoPartition):
+	case errors.Is(err, errNoPartition), errors.Is(err, errNoTopic):
 		return verdict{changefeed.CodeTopic, false, false, actionTopic}
 	case answerOverdue(err):
 		return verdict{changefeed.CodeBrokerSlow, true, false, actionSlow}

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"sync"
@@ -96,6 +97,8 @@ func (l *ledger) verify(ctx context.Context, at place, r receipt, topic uint32) 
 		return nil
 	}
 	switch lost, err := l.cluster.hasLost(ctx, at, r); {
+	case errors.Is(err, errNoTopic):
+		return l.loseTopic(at, r)
 	case err != nil:
 		return problem(err, "partition %d of topic %s: looking for acknowledged records", at.partition, at.topic)
 	case lost:
@@ -109,6 +112,10 @@ func (l *ledger) verify(ctx context.Context, at place, r receipt, topic uint32) 
 		l.mu.receipts[at] = r
 	}
 	return nil
+}
+
+func (l *ledger) loseTopic(at place, r receipt) error {
+	return l.lose(at, r, fmt.Sprintf("topic %s was deleted", at.topic))
 }
 
 // lose returns the error for a lost batch. Its receipt becomes the newest, so that the next writer surely gets it.

@@ -175,11 +175,13 @@ func (l *listing) partition(ctx context.Context, at place, end int64, visit func
 	if err != nil || first == 0 {
 		return err
 	}
-	shape, err := l.sink.cluster.shapeOf(ctx, l.sink.config, at.topic)
-	if !shape.endless {
-		l.lacks = fmt.Sprintf("the retention of topic %s has removed older records", at.topic)
-	}
-	return err
+	return retry(ctx, nil, func(ctx context.Context) error {
+		shape, err := l.sink.cluster.shapeOf(ctx, l.sink.config, at.topic)
+		if err == nil && !shape.endless {
+			l.lacks = fmt.Sprintf("the retention of topic %s has removed older records", at.topic)
+		}
+		return err
+	})
 }
 
 // owns reports whether a record may be of a key of the partition. A removal doesn't name its key.

@@ -77,10 +77,7 @@ func (t *RawTopic) lookUp(ctx context.Context) (*view, error) {
 		v.err = code(v.metadata.Topics[0].ErrorCode)
 	}
 	if v.err == nil {
-		v.err = cl.withAny(ctx, func(c *conn) (err error) {
-			v.id, err = c.topicID(ctx, t.name)
-			return err
-		})
+		v.id, v.err = cl.topicID(ctx, t.name)
 	}
 	return v, v.err
 }

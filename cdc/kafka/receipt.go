@@ -37,8 +37,9 @@ func (p producer) hash() uint32 {
 
 // hasLost reports whether a partition has lost a receipt's batch. Compaction and retention aren't losses: they leave
 // the batch's offsets unused. After a loss the partition ends earlier, or another batch has these offsets.
+// A deleted topic gives errNoTopic.
 func (cl *cluster) hasLost(ctx context.Context, at place, r receipt) (bool, error) {
-	c := batchReader{cluster: cl, topic: at.topic, partition: at.partition, offset: r.next - 1}
+	c := batchReader{cluster: cl, topic: at.topic, partition: at.partition, offset: r.next - 1, established: true}
 	defer c.close()
 	found, err := c.batch(ctx, 0)
 	switch {

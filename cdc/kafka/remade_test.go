@@ -9,24 +9,35 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 )
 
+// deleteTopic returns when the broker has learned of the deletion, which the controller confirms earlier.
+func deleteTopic(t *testing.T, b *broker, topic string) {
+	t.Helper()
+	r, err := b.admin().DeleteTopics(t.Context(), &kafkago.DeleteTopicsRequest{Topics: []string{topic}})
+	succeeds(t, err)
+	succeeds(t, r.Errors[topic])
+	awaitTopic(t, b, topic, kafkago.UnknownTopicOrPartition)
+}
+
+// awaitTopic waits until the broker's metadata has this error for a topic.
+func awaitTopic(t *testing.T, b *broker, topic string, want error) {
+	t.Helper()
+	cl := newSink(t, b, topic, "").cluster
+	testkit.Eventually(t, "the broker's metadata", func() bool {
+		m, err := cl.metadata(t.Context(), topic)
+		succeeds(t, err)
+		return code(m.Topics[0].ErrorCode) == want
+	})
+}
+
 // remake deletes and recreates a topic, as a broker does that creates topics on demand.
 func remake(t *testing.T, b *broker, topic string) {
 	t.Helper()
-	admin, ctx := b.admin(), within(t, testkit.Patience)
-	r, err := admin.DeleteTopics(ctx, &kafkago.DeleteTopicsRequest{Topics: []string{topic}})
-	if err == nil {
-		err = r.Errors[topic]
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	testkit.Await(t, "the end of the deletion", func() error {
-		c, err := admin.CreateTopics(ctx, &kafkago.CreateTopicsRequest{Topics: []kafkago.TopicConfig{{Topic: topic, NumPartitions: 1, ReplicationFactor: 1}}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return c.Errors[topic]
-	})
+	deleteTopic(t, b, topic)
+	r, err := b.admin().CreateTopics(t.Context(), &kafkago.CreateTopicsRequest{
+		Topics: []kafkago.TopicConfig{{Topic: topic, NumPartitions: 1, ReplicationFactor: 1}}})
+	succeeds(t, err)
+	succeeds(t, r.Errors[topic])
+	awaitTopic(t, b, topic, nil)
 }
 
 // TestRemadeTopic recreates a topic under its writer. The new topic must not be taken for the old

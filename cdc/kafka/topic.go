@@ -12,7 +12,6 @@ import (
 	kafkago "github.com/segmentio/kafka-go"
 	"github.com/segmentio/kafka-go/protocol/createtopics"
 	"github.com/segmentio/kafka-go/protocol/describeconfigs"
-	"github.com/segmentio/kafka-go/protocol/metadata"
 
 	"github.com/zankv/zankv/cdc/changefeed"
 )
@@ -51,24 +50,33 @@ type shape struct {
 // shape. It creates a missing topic with the given number of partitions if the URI allows it. It
 // calls onRetry, which may be nil, with each error that leads to a retry.
 func (cl *cluster) ensureTopic(ctx context.Context, c *Config, topic string, least, partitions uint32, onRetry func(error)) (shape, error) {
-	var known *metadata.Response
+	var s shape
+	// A retry repeats all requests, because the topic may be deleted between two of them.
 	err := retry(ctx, onRetry, func(ctx context.Context) (err error) {
-		if known, err = cl.metadata(ctx, topic); err != nil {
-			return err
-		}
-		refused := code(known.Topics[0].ErrorCode)
-		if refused == kafkago.UnknownTopicOrPartition {
-			if !c.Create {
-				return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeTopic, Err: errNoTopic,
-					What:   fmt.Sprintf("topic %s doesn't exist, and the sink's URI says create=false", topic),
-					Action: fmt.Sprintf("Create it with %d partitions, or say create=true.", partitions)}
-			}
-			return cl.create(ctx, c, topic, partitions, false)
-		}
-		return refused
+		s, err = cl.tryTopic(ctx, c, topic, least, partitions)
+		return err
 	})
 	if err != nil {
 		return shape{}, problem(err, "topic %s: looking it up", topic)
+	}
+	return s, nil
+}
+
+// tryTopic is one attempt of ensureTopic.
+func (cl *cluster) tryTopic(ctx context.Context, c *Config, topic string, least, partitions uint32) (shape, error) {
+	known, err := cl.metadata(ctx, topic)
+	if err != nil {
+		return shape{}, err
+	}
+	switch refused := code(known.Topics[0].ErrorCode); {
+	case refused == kafkago.UnknownTopicOrPartition && c.Create:
+		return shape{}, cl.create(ctx, c, topic, partitions, false)
+	case refused == kafkago.UnknownTopicOrPartition:
+		return shape{}, &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeTopic, Err: errNoTopic,
+			What:   fmt.Sprintf("topic %s doesn't exist, and the sink's URI says create=false", topic),
+			Action: fmt.Sprintf("Create it with %d partitions, or say create=true.", partitions)}
+	case refused != nil:
+		return shape{}, refused
 	}
 	if n := len(known.Topics[0].Partitions); n < int(least) {
 		return shape{}, &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeTopic, Final: true,
@@ -121,20 +129,15 @@ func (cl *cluster) create(ctx context.Context, c *Config, topic string, partitio
 // URI's settings are assumed.
 func (cl *cluster) shapeOf(ctx context.Context, c *Config, topic string) (shape, error) {
 	s := shape{compacted: hasCompact(c.TopicConfig[configCleanup]), limit: fallbackMessageBytes}
-	err := retry(ctx, nil, func(ctx context.Context) error {
-		settings, err := cl.settings(ctx, topic)
-		if err != nil {
-			return err
-		}
+	switch settings, err := cl.settings(ctx, topic); {
+	case err == nil:
 		s.compacted, s.endless = hasCompact(settings[configCleanup]), settings[configCleanup] == policyCompact
 		s.expires = !s.endless
 		if n, err := strconv.Atoi(settings[configMaxMessage]); err == nil {
 			s.limit = n
 		}
-		return nil
-	})
-	if err != nil && judge(err).code != changefeed.CodeBrokerAuth {
-		return shape{}, problem(err, "topic %s: reading its settings", topic)
+	case judge(err).retry || judge(err).code != changefeed.CodeBrokerAuth:
+		return shape{}, fmt.Errorf("reading its settings: %w", err)
 	}
 	if c.MaxMessageBytes != 0 {
 		s.limit = min(s.limit, c.MaxMessageBytes)

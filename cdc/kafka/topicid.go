@@ -23,18 +23,12 @@ const (
 
 // topicID returns the id that tells a topic from an earlier one with the same name, in hexadecimal
 // digits. It is "" if the brokers have no such ids.
-func (cl *cluster) topicID(ctx context.Context, topic string) (string, error) {
-	var id string
-	err := retry(ctx, nil, func(ctx context.Context) error {
-		return cl.withAny(ctx, func(c *conn) (err error) {
-			id, err = c.topicID(ctx, topic)
-			return err
-		})
+func (cl *cluster) topicID(ctx context.Context, topic string) (id string, err error) {
+	err = cl.withAny(ctx, func(c *conn) (err error) {
+		id, err = c.topicID(ctx, topic)
+		return err
 	})
-	if err != nil {
-		return "", problem(err, "topic %s: asking for its id", topic)
-	}
-	return id, nil
+	return id, err
 }
 
 func (c *conn) topicID(ctx context.Context, topic string) (string, error) {
