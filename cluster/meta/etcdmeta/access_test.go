@@ -222,3 +222,21 @@ func TestAccessOptions(t *testing.T) {
 		}
 	}
 }
+
+// The kernel accepts connections for a frozen etcd. That says nothing about the certificates.
+func TestSilenceIsNoRefusal(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	s, err := Open(Options{Endpoints: []string{"https://" + silent.Addr().String()}, ClusterID: cluster,
+		Access: meta.Access{CAFile: newAuthority(t, "ca").path("ca.crt")}, RequestTimeout: 200 * time.Millisecond})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if err := s.Refused(t.Context()); err != nil {
+		t.Error(err)
+	}
+}

@@ -159,6 +159,9 @@ func handshake(ctx context.Context, address string, config *tls.Config) error {
 	config.ServerName, _, _ = net.SplitHostPort(address)
 	conn := tls.Client(plain, config)
 	if err := conn.HandshakeContext(ctx); err != nil {
+		if ctx.Err() != nil {
+			return nil
+		}
 		return err
 	}
 	// A server reports a refused client certificate only after the handshake. If it accepts the
