@@ -135,7 +135,6 @@ func (eval *evaluator) run(l *lane, req *command.Request, b *batch) (*command.Co
 	c.Ahead.Content = nil // it may be large
 	if (req.Peek || c.Waited && c.Block.Wanted) && len(b.ev.Mutations) > before {
 		eval.rollback(b, before)
-		eval.view.dirty = eval.view.dirty && before > 0
 	}
 	l.finishOverdue(req)
 	return c, err

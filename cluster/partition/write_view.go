@@ -149,4 +149,7 @@ func (eval *evaluator) rollback(b *batch, n int) {
 	eval.view.ends.forget()
 	eval.ctx.Forget()
 	eval.flights.revert(b, n)
+	if b.empty() { // it is never proposed, so no answer may wait for it
+		eval.view.dirty = false
+	}
 }
