@@ -87,8 +87,8 @@ func (d *node) load(t *testing.T) *node {
 			d.batch(t, command, each, from, from+page)
 		}
 		d.batch(t, "HEXPIRE timed 9000 FIELDS 1000", "m@", from, from+page)
+		d.do(t, `EVAL "for i = # + 1, # + 1000 do redis.call('XADD', KEYS[1], i, 'f', i) end" 1 stream`, from)
 	}
-	d.do(t, `EVAL "for i = 1, 2*{half} do redis.call('XADD', KEYS[1], i, 'f', i) end" 1 stream`, 0)
 	d.do(t, "SET string "+strings.Repeat("x", 16*d.n), 0)
 	d.do(t, `JSON.SET json $ {"n":1,"s":"x","b":true,"a":[1],"o":{"p":1},"big":"`+strings.Repeat("x", 16*d.n)+`"}`, 0)
 	return d
