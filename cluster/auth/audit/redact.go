@@ -35,9 +35,20 @@ func (e Entry) redacted(most bounds) Entry {
 	return Entry{Who: clean(e.Who), From: clean(e.From), What: clean(e.What), Details: details, Error: clean(e.Error)}
 }
 
-// clean cuts a text to its bound, and its URIs to scheme and host. file:// keeps its path.
+// clean cuts a text to its bound, after its URIs: a URI without its end may show a password as its host.
 func (most bounds) clean(text string) string {
-	text = uri.ReplaceAllStringFunc(text, func(whole string) string {
+	if text = cutURIs(text); len(text) > most.text {
+		return strings.ToValidUTF8(text[:most.text], "") + "…"
+	}
+	return text
+}
+
+// cutURIs cuts a text's URIs to scheme and host. file:// keeps its path.
+func cutURIs(text string) string {
+	if !strings.Contains(text, "://") { // the pattern is slow on long texts, such as a restore's plan
+		return text
+	}
+	return uri.ReplaceAllStringFunc(text, func(whole string) string {
 		parts := uri.FindStringSubmatch(whole)
 		if parts[1] == "file://" {
 			path, _, _ := strings.Cut(whole, "?")
@@ -48,8 +59,4 @@ func (most bounds) clean(text string) string {
 		}
 		return parts[1] + parts[2]
 	})
-	if len(text) > most.text {
-		return strings.ToValidUTF8(text[:most.text], "") + "…"
-	}
-	return text
 }
