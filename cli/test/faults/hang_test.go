@@ -224,7 +224,9 @@ func TestLogYieldsOnASmallDisk(t *testing.T) {
 				c.Must(n.Call(http.MethodPost, "/cdc/consumer/default-0?id=slow&position="+position, nil))
 				for range 2 * size / value {
 					n.Must("SET", "k", strings.Repeat("x", value))
-					c.Sleep(50 * time.Millisecond)
+					// The log yields in three steps, half a second apart: flush, truncation, compaction. The
+					// writes of that time must fit into its headroom, which is only 2 MiB on this disk.
+					c.Sleep(100 * time.Millisecond)
 				}
 				var metrics string
 				c.Must(n.Call(http.MethodGet, "/metrics", &metrics))
