@@ -224,6 +224,7 @@ func (s *Sink) shapeOf(ctx context.Context, t *changefeed.Target, topic string) 
 	if err != nil {
 		return shape, s.widen(ctx, t, topic, err)
 	}
+	t.Meter.Trying.Store(nil)
 	return s.remember(topic, shape, asked), nil
 }
 

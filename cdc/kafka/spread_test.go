@@ -136,3 +136,12 @@ func TestTopicForEachTable(t *testing.T) {
 		t.Errorf("too many tables: %+v", *e)
 	}
 }
+
+// An idle writer sends nothing after its lookup, so the lookup has to end its own warning. The
+// creation of the topic makes it repeat its request, as an outage does.
+func TestLookupEndsItsWarning(t *testing.T) {
+	a := spreadOwner(t, shared(t).uri(topicOf(t), ""), 0, 1, nil)
+	if e := a.target.Meter.Trying.Load(); e != nil {
+		t.Errorf("all is well, and the meter shows %v", e)
+	}
+}
