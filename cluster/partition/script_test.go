@@ -136,9 +136,9 @@ func TestScriptWithoutEffect(t *testing.T) {
 // A script that has read its own changes is answered, although no event is left after their rollback.
 func TestRevertedScriptIsAnswered(t *testing.T) {
 	const grow = " local s = 'x' while true do s = s" // as in TestScriptWithoutEffect
-	for _, call := range []string{"'incr', KEYS[1]", "'xadd', KEYS[1], '*', 'f', 1"} {
-		inBubble(t, func(t *testing.T) {
-			c := newCluster(t, 1, nil)
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		for _, call := range []string{"'incr', KEYS[1]", "'xadd', KEYS[1], '*', 'f', 1"} {
 			body := "for i = 1, 2 do redis.call(" + call + ") end" + grow + strings.Repeat(" .. s", 49) + " end"
 			alone, queued := eval(body, "a"), exec("get a")
 			queued.Queue = append(queued.Queue, command.Queued{Spec: alone.Spec, Args: alone.Args})
@@ -148,8 +148,8 @@ func TestRevertedScriptIsAnswered(t *testing.T) {
 				}
 			}
 			expect(t, "the key", c.do("exists", "a"), ":0\r\n")
-		})
-	}
+		}
+	})
 }
 
 // A loaded script survives changes of leader and restarts, until SCRIPT FLUSH.
