@@ -32,7 +32,8 @@ func startEtcd(t *testing.T, o etcdserver.Options) *etcdserver.Server {
 func openStore(t *testing.T, endpoint, cluster string) *etcdmeta.Store {
 	t.Helper()
 	s, err := etcdmeta.Open(etcdmeta.Options{
-		Endpoints: []string{endpoint}, ClusterID: cluster, LeaseTTL: 2 * time.Second, RequestTimeout: time.Second, Logger: slog.New(slog.DiscardHandler),
+		Endpoints: []string{endpoint}, ClusterID: cluster, LeaseTTL: 2 * time.Second, RequestTimeout: testkit.Patience,
+		Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		t.Fatal(err)

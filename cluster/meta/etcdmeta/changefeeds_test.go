@@ -8,6 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdserver"
@@ -17,7 +18,8 @@ import (
 func openFor(t *testing.T, endpoint, cluster string, ttl time.Duration) *Store {
 	t.Helper()
 	s, err := Open(Options{
-		Endpoints: []string{endpoint}, ClusterID: cluster, ClaimTTL: ttl, RequestTimeout: 2 * time.Second, CheckInterval: 200 * time.Millisecond,
+		Endpoints: []string{endpoint}, ClusterID: cluster,
+		ClaimTTL: ttl, RequestTimeout: testkit.Patience, CheckInterval: 200 * time.Millisecond,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -99,7 +101,7 @@ func TestClaimsOutliveEtcd(t *testing.T) {
 	s := openFor(t, e.s.Endpoint(), cluster, 20*time.Second)
 	c := feedOn(t, s)
 	e.s.Close()
-	if err := c.Save(t.Context(), metatest.Progress(1)); !errors.Is(err, meta.ErrUnavailable) {
+	if err := c.Save(briefly(t), metatest.Progress(1)); !errors.Is(err, meta.ErrUnavailable) {
 		t.Fatalf("got %v, want %v", err, meta.ErrUnavailable)
 	}
 	e.start()

@@ -12,6 +12,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdserver"
@@ -37,7 +38,7 @@ func open(t *testing.T, endpoint, cluster string) *Store {
 	t.Helper()
 	s, err := Open(Options{
 		Endpoints: []string{endpoint}, ClusterID: cluster,
-		LeaseTTL: 3 * time.Second, RequestTimeout: 2 * time.Second, CheckInterval: 200 * time.Millisecond,
+		LeaseTTL: 3 * time.Second, RequestTimeout: testkit.Patience, CheckInterval: 200 * time.Millisecond,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -48,6 +49,13 @@ func open(t *testing.T, endpoint, cluster string) *Store {
 		}
 	})
 	return s
+}
+
+// briefly returns the context for a request that gets no answer.
+func briefly(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+	t.Cleanup(cancel)
+	return ctx
 }
 
 func TestConformance(t *testing.T) {
@@ -109,7 +117,7 @@ func TestEtcdRestart(t *testing.T) {
 	metatest.Until(t, s, "node and namespace", func(v *meta.View) bool { return has("before")(v) && live(v) })
 	e.s.Close()
 
-	if _, err := s.AllocateNodeID(t.Context()); err == nil {
+	if _, err := s.AllocateNodeID(briefly(t)); err == nil {
 		t.Fatal("an id from an etcd that is down")
 	}
 	if v := s.View(); !has("before")(v) || !live(v) {
