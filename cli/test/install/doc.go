@@ -8,5 +8,8 @@
 // With the build tag "containers" the package also checks the Dockerfile, the Compose files and the
 // Helm chart, the last also in a real control plane of Kubernetes. `make containers` installs the tools.
 //
-//zankv:test system first norace
+// The package runs alone. Its services have real timeouts, and each has its own session, to which
+// Linux may give as much CPU time as to all other tests together.
+//
+//zankv:test system alone norace
 package install

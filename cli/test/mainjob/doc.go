@@ -2,5 +2,7 @@
 // processes. It has only tests. Package e2e has the details and the faults, and takes much longer to
 // compile and run.
 //
-//zankv:test first norace
+// The package runs alone, because each step after a long outage needs a core for up to half a minute.
+//
+//zankv:test alone norace
 package mainjob
