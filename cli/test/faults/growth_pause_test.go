@@ -61,7 +61,7 @@ func TestGrowthPassesStalledClients(t *testing.T) {
 			expect(c, amid, strconv.Itoa(i+1), "RPUSH", "list", value)
 		}
 		c.Green()
-		time.Sleep(time.Second) // a reply comes in parts only under a lease, which begins with the next tick
+		c.Sleep(time.Second) // a reply comes in parts only under a lease, which begins with the next tick
 		for conn, commands := range map[*Conn]string{
 			between: strings.Repeat("GET a\r\n", replies), amid: "LRANGE list 0 -1\r\n",
 		} {
