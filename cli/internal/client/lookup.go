@@ -38,6 +38,10 @@ func Lookup(ctx context.Context, lookup string) ([]string, error) {
 				found = append(found, n.Grpc)
 			}
 		}
+		if found == nil { // a starting node answers before it has registered
+			return nil, failure.New(failure.Unavailable, "wait until the nodes have started, and check that they reach etcd",
+				"no node of cluster %s is alive", top.Cluster)
+		}
 		return found, nil
 	}
 	for _, address := range all {
