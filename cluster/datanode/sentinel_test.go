@@ -63,7 +63,7 @@ func TestSentinelsAgreeAndKeepTheMaster(t *testing.T) {
 }
 
 // Clients drop their connections, amid a command, when the master changes.
-func TestGrowthAndBalancingKeepTheMaster(t *testing.T) {
+func TestSealAndBalancingKeepTheMaster(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
 		w := inMemory(t)

@@ -86,6 +86,14 @@ func (n *Namespace) LastGrowth() *Growth {
 	return &n.Growths[len(n.Growths)-1]
 }
 
+// FirstMagicCode returns the magic code with which the namespace was created. Unlike MagicCode, it outlasts growths.
+func (n *Namespace) FirstMagicCode() int64 {
+	if len(n.Growths) == 0 {
+		return n.MagicCode
+	}
+	return n.Growths[0].MagicCode
+}
+
 // Replaces reports whether the namespace has grown out of the one with a magic code.
 func (n *Namespace) Replaces(magic int64) bool {
 	return slices.ContainsFunc(n.Growths, func(g Growth) bool { return g.MagicCode == magic })

@@ -53,8 +53,8 @@ func (d *denials) ofLocked(ns *Namespace) *denialLog {
 	if d.logs == nil {
 		d.logs = map[string]*denialLog{}
 	}
-	if log := d.logs[ns.Name]; log == nil || log.magic != ns.MagicCode {
-		d.logs[ns.Name] = &denialLog{magic: ns.MagicCode}
+	if log := d.logs[ns.Name]; log == nil || log.magic != ns.FirstMagicCode {
+		d.logs[ns.Name] = &denialLog{magic: ns.FirstMagicCode}
 	}
 	return d.logs[ns.Name]
 }

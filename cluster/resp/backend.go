@@ -94,8 +94,8 @@ type Namespace struct {
 	// DefaultOff means that the namespace's own user is off. Password is then one that nobody knows.
 	// OwnPassword says whether that user needs a password while it is on.
 	DefaultOff, OwnPassword bool
-	// MagicCode tells the namespace from an earlier one of the same name.
-	MagicCode int64
+	// FirstMagicCode tells the namespace from a deleted one of the same name. A growth doesn't change it.
+	FirstMagicCode int64
 	// Users are the ACL users by name, without acl.Default. A database has none: its clients are users of
 	// its home namespace.
 	Users map[string]*acl.User

@@ -26,7 +26,7 @@ func (s *Server) Spanning() *Spanning { return &s.spanning }
 
 // Of returns a namespace's usage.
 func (s *Spanning) Of(ns *Namespace) *Usage {
-	key := usageKey{ns.Name, ns.MagicCode, ns.Partitions}
+	key := usageKey{ns.Name, ns.FirstMagicCode, ns.Partitions}
 	u, ok := s.usages.Load(key)
 	if !ok {
 		u, _ = s.usages.LoadOrStore(key, new(Usage))

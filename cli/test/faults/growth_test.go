@@ -324,3 +324,20 @@ func TestGrowthNamesCommandsThatItBreaks(t *testing.T) {
 		}
 	})
 }
+
+func TestGrowthKeepsTheACLLog(t *testing.T) {
+	t.Parallel()
+	Run(t, Options{Nodes: 1}, func(c *Cluster) {
+		n := c.Nodes[0]
+		if _, err := n.Do("AUTH", "stranger", "guess"); err == nil {
+			c.T.Fatal("an unknown user has logged in")
+		}
+		for _, partitions := range []int{2, 4} {
+			c.Driver.Grow(partitions)
+			awaitGrown(c, partitions)
+			if got := n.Must("ACL", "LOG"); !strings.Contains(got, "stranger") {
+				c.T.Errorf("with %d partitions, the log is %q", partitions, got)
+			}
+		}
+	})
+}

@@ -187,9 +187,15 @@ func (us *Users) applies(ctx context.Context, node *meta.NodeView, ns *meta.Name
 	}
 	return wait.Until(ctx, func(ctx context.Context) error {
 		got, err := ask(ctx)
-		if err == nil && (got.MagicCode != ns.MagicCode || got.Version < ns.Version) {
+		if err == nil && (!us.continues(got.MagicCode, ns) || got.Version < ns.Version) {
 			return meta.ErrStale
 		}
 		return err
 	}) == nil
+}
+
+// continues reports whether a magic code is that of ns, or of what it has grown into.
+func (us *Users) continues(magic int64, ns *meta.Namespace) bool {
+	here := us.Table.Lookup(ns.Name)
+	return magic == ns.MagicCode || here != nil && here.Meta.MagicCode == magic && here.Meta.Replaces(ns.MagicCode)
 }

@@ -125,7 +125,7 @@ func (f *Finder) Run(ctx context.Context) error {
 		group.Go(func() { f.sentinels[name].Serve(ctx, ln) })
 	}
 	await(ctx, f.Table.Routed)
-	stops := map[int64]context.CancelFunc{} // by magic code
+	stops := map[int64]context.CancelFunc{} // by first magic code, so that a watch keeps its master through a growth
 	for ctx.Err() == nil {
 		seen := f.Table.Generation()
 		f.adjust(ctx, &group, stops)
@@ -152,7 +152,7 @@ func (f *Finder) adjust(ctx context.Context, group *sync.WaitGroup, stops map[in
 	wanted := map[int64]string{}
 	for ns := range f.Table.Configs() {
 		if ns.Database == 0 && !ns.Deleted && (ns.FollowsPrimary || f.Ports[ns.Name] != nil) {
-			wanted[ns.MagicCode] = ns.Name
+			wanted[ns.FirstMagicCode] = ns.Name
 		}
 	}
 	for magic, stop := range stops {

@@ -170,7 +170,8 @@ func frontConfig(m *meta.Namespace) resp.Namespace {
 		Standalone: m.Standalone,
 		Deleted:    m.Deleted(), SDKRouting: m.SDKRouting, Indexes: m.EventFormat >= event.IndexFormat,
 		IndexOptions: m.EventFormat >= event.IndexOptionsFormat, FollowsPrimary: m.SentinelPeers != "",
-		MagicCode: m.MagicCode, Grown: m.LastGrowth() != nil, DefaultOff: m.DefaultOff(), OwnPassword: m.OwnPassword() != "",
+		FirstMagicCode: m.FirstMagicCode(), Grown: m.LastGrowth() != nil,
+		DefaultOff: m.DefaultOff(), OwnPassword: m.OwnPassword() != "",
 	}
 }
 
