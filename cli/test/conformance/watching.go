@@ -3,9 +3,11 @@ package conformance
 import (
 	"bytes"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/commandtest"
 )
@@ -60,7 +62,20 @@ func (w *Watching) Do(args ...[]byte) []byte {
 			w.heard = append(w.heard, "invalidated "+string(key))
 		}
 	}
+	if hasWord(args, "exat") || hasWord(args, "pxat") || hasWord(args, "absttl") {
+		w.awaitRemovals()
+	}
 	return reply
+}
+
+// awaitRemovals waits until the server holds no expired key. ZanKV removes such a key at its next tick, and that
+// invalidation would be taken for the work of a later command.
+func (w *Watching) awaitRemovals() {
+	testkit.Eventually(w.tb, "the removal of expired keys", func() bool {
+		stored, _ := exchange(w.clients[0], commandtest.Words("dbsize"))
+		live, _ := exchange(w.clients[0], commandtest.Words("keys *"))
+		return stored.text == strconv.Itoa(len(live.parts))
+	})
 }
 
 // exchange sends commands. It returns the last reply, and the keys that were invalidated before it.
