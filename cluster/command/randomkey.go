@@ -21,7 +21,15 @@ const (
 	randomTries = 4
 	// randomWalk is the number of keys to examine from the start if no descent found a live key.
 	randomWalk = 20000
+	// randomAhead is the number of next bytes whose keys a slow disk reads side by side. It covers the digits.
+	randomAhead = 10
 )
+
+// BranchPreloader is a View whose seeks may wait for a disk.
+type BranchPreloader interface {
+	// PreloadBranches announces a seek for prefix with each next byte from first to last.
+	PreloadBranches(prefix []byte, first, last byte)
+}
 
 // runRandomKey replies a live key, or null. It descends the tree of prefixes until at most
 // randomLeaf keys are left. At each level it chooses among the existing next bytes with equal
@@ -112,8 +120,12 @@ func commonLength(a, b []byte) int {
 // branch chooses one of the bytes that follow prefix in the keys.
 func (c *Context) branch(prefix []byte, random *uint64) (byte, error) {
 	var found [randomBranches]byte
-	n := 0
+	n, preloaded := 0, 0
 	for b := 0; b <= 255; b++ {
+		if v, ok := c.View.(BranchPreloader); ok && b > preloaded {
+			preloaded = min(b+randomAhead-1, 255)
+			v.PreloadBranches(prefix, byte(b), byte(preloaded))
+		}
 		key, err := c.seek(append(prefix, byte(b)))
 		if err != nil {
 			return 0, err

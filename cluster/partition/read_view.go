@@ -2,6 +2,7 @@ package partition
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
@@ -49,6 +50,13 @@ func (v *stateView) Keys(from []byte, visit func([]byte, *event.Meta) bool) erro
 // KeysReverse implements command.View.
 func (v *stateView) KeysReverse(before []byte, visit func([]byte, *event.Meta) bool) error {
 	return v.snap.KeysReverse(before, visit)
+}
+
+// PreloadBranches implements command.BranchPreloader.
+func (v *stateView) PreloadBranches(prefix []byte, first, last byte) {
+	v.snap.PreloadAhead(0, int(last-first)+1, func(rows *store.Snapshot, i int) {
+		_ = rows.Keys(append(slices.Clip(prefix), first+byte(i)), func([]byte, *event.Meta) bool { return false })
+	})
 }
 
 // Len implements command.View.

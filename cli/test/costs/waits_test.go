@@ -130,3 +130,16 @@ func TestManyRowsAreLoadedTogether(t *testing.T) {
 		})
 	}
 }
+
+// In the table, few draws enter the one prefix that has many keys. Here all of them do.
+func TestRandomKeyLoadsBranchesTogether(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		d := startCold(t, 1)
+		d.batch(t, "MSET", "cached:@ 1", 0, d.n)
+		for range 100 {
+			if waits, _ := d.waits(t, func() { d.do(t, "RANDOMKEY", 0) }); waits > 8 {
+				t.Fatalf("%d waits", waits)
+			}
+		}
+	})
+}
