@@ -38,8 +38,9 @@ func TestRepairTime(t *testing.T) {
 	}
 	with(24*time.Hour, func(client func(int) *redis.Client) {
 		for database := range 2 {
-			c := client(database)
-			testkit.Eventually(t, "a write", func() bool { return c.Set(t.Context(), "lock", "me", time.Hour).Err() == nil })
+			if err := client(database).Set(t.Context(), "lock", "me", time.Hour).Err(); err != nil {
+				t.Fatal(err)
+			}
 		}
 	})
 	check := func(options string, want int, prints string) {
@@ -51,9 +52,14 @@ func TestRepairTime(t *testing.T) {
 	}
 	with(0, func(client func(int) *redis.Client) {
 		clients := []*redis.Client{client(0), client(1)}
-		testkit.Eventually(t, "the node serves, and the driver knows it", func() bool {
+		for _, c := range clients {
+			if err := c.Get(t.Context(), "lock").Err(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		testkit.Eventually(t, "the driver's election", func() bool {
 			code, _, _ := run(t, "placedriver ctl namespace repair-time nobody")
-			return code == 4 && clients[0].Get(t.Context(), "lock").Err() == nil && clients[1].Get(t.Context(), "lock").Err() == nil
+			return code == 4
 		})
 		check("default --partition 1", 4, `no partition "1"`)
 		check("default --partition 0", 0, `^default-0: set back by 2[34]h\w+, 1 deadline moved\nversions stay ahead`)

@@ -132,7 +132,9 @@ type Addresses struct {
 	Redis, HTTP, GRPC, Raft, Namespace, Cluster, Sentinel string
 }
 
-// Start starts a cluster and returns when every partition has a leader.
+// Start starts a cluster. It returns when each partition of Namespace has a leader that accepts commands, and all
+// nodes know it. If a partition of an earlier run gets no such leader within a minute, Start logs a warning and
+// returns the cluster, so that an operator can repair it.
 func Start(ctx context.Context, opts Options) (_ *Cluster, err error) {
 	if opts.Replicas > opts.Nodes {
 		return nil, fmt.Errorf("%d replicas need as many nodes; there are %d", opts.Replicas, opts.Nodes)
@@ -184,7 +186,23 @@ func Start(ctx context.Context, opts Options) (_ *Cluster, err error) {
 			return nil, errors.Join(err, context.Cause(running))
 		}
 	}
+	// This comes last, because the partitions of an interrupted growth may need the driver.
+	if err := c.awaitLeaders(waiting); err != nil {
+		return nil, errors.Join(err, context.Cause(running))
+	}
 	return c, nil
+}
+
+// awaitLeaders waits until the leaders serve. It fails only if ctx ends.
+func (c *Cluster) awaitLeaders(ctx context.Context) error {
+	bounded, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	err := datanode.AwaitLeaders(bounded, Namespace, c.nodes...)
+	if err != nil && ctx.Err() == nil {
+		c.opts.Logger.Warn("the cluster starts with an unavailable partition", "error", err)
+		return nil
+	}
+	return err
 }
 
 func (o *Options) memory() process.Options {
@@ -359,8 +377,7 @@ func (c *Cluster) listen(i int) (l datanode.Listeners, a Addresses, err error) {
 // startTimeout bounds the wait for the nodes, the namespace and its leaders.
 const startTimeout = 60 * time.Second
 
-// namespace creates the namespace if it doesn't exist, and waits for its leaders and for all nodes
-// to serve it.
+// namespace creates the namespace if it doesn't exist, and waits until etcd names its leaders.
 func (c *Cluster) namespace(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -388,11 +405,6 @@ func (c *Cluster) namespace(ctx context.Context) error {
 	}
 	if ns := c.metas[0].View().Namespaces[Namespace]; ns != nil {
 		c.partitions = len(ns.Partitions)
-	}
-	for i, node := range c.nodes {
-		if err := node.Serves(ctx, Namespace); err != nil {
-			return fmt.Errorf("namespace %s: node %d doesn't serve it: %w", Namespace, i, err)
-		}
 	}
 	return nil
 }

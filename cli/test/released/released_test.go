@@ -126,8 +126,7 @@ func withCluster(t *testing.T, dir, cluster string, use func(local.Addresses)) {
 	use(c.Addresses()[0])
 }
 
-// connect returns a client of a database when all of its partitions answer. For a moment, etcd may
-// still name the leaders of the previous run.
+// connect returns a client of a database.
 func connect(t *testing.T, node local.Addresses, database, protocol int) *redis.Client {
 	t.Helper()
 	client := redis.NewClient(&redis.Options{
@@ -135,7 +134,6 @@ func connect(t *testing.T, node local.Addresses, database, protocol int) *redis.
 		DisableIdentity: true, ReadTimeout: testkit.Patience,
 	})
 	t.Cleanup(func() { client.Close() })
-	testkit.Await(t, "all partitions", func() error { return client.DBSize(t.Context()).Err() })
 	return client
 }
 

@@ -1,7 +1,6 @@
 package compare_test
 
 import (
-	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -9,29 +8,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/zankv/zankv/cdc/base/direct"
-	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cluster/local"
 	"github.com/zankv/zankv/cluster/peer/compare"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
 )
-
-// writeEverywhere writes to all partitions through each node, so that their leaders serve and are known.
-// Start returns once they are elected, but they serve only after they have applied their first entry.
-func writeEverywhere(t *testing.T, c *local.Cluster) {
-	t.Helper()
-	for _, at := range c.Addresses() {
-		client := redis.NewClient(&redis.Options{
-			Addr: at.Redis, Username: local.Namespace, Password: "none", MaxRetries: -1, ReadTimeout: testkit.Patience,
-		})
-		if err := errors.Join(client.FlushDB(t.Context()).Err(), client.Close()); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
 
 // A node refuses what it can't answer, and says where the answer is.
 func TestRefusals(t *testing.T) {
@@ -43,7 +25,6 @@ func TestRefusals(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	writeEverywhere(t, c)
 	var answers, elsewhere int
 	for _, at := range c.Addresses() {
 		conn, err := direct.GRPC(at.GRPC)
