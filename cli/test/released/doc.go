@@ -17,8 +17,9 @@
 //
 // fullSamples says which databases the backup and the archive cover, and which users the cluster has.
 //
-// TestMixedVersions builds releases 1.2.0 and 1.1.0 from the git history, and switches between clusters with
-// programs of those and of the current version. TestGrownTopics continues Kafka topics that 1.2.0 has grown.
+// TestRecentReleases and TestMixedVersions build releases 1.3.0, 1.2.0 and 1.1.0 from the git history, and switch
+// between clusters with programs of those and of the current version. TestGrownTopics continues Kafka topics that
+// 1.2.0 has grown.
 //
 //zankv:test system first norace
 package released

@@ -29,6 +29,7 @@ var fullSamples = map[string]fullSample{
 	"ded5c524": sampleWithUserAndIndex,
 	"05b66c8f": sampleWithUserAndIndex, // its user has a record of its own in etcd
 	"ebaa7733": sampleWithUserAndIndex,
+	"a6834077": sampleWithUserAndIndex,
 }
 
 var sampleWithUserAndIndex = fullSample{

@@ -14,8 +14,11 @@ import (
 )
 
 const (
-	// lastRelease is 1.2.0.
-	lastRelease = "3823983c"
+	// lastRelease is 1.3.0.
+	lastRelease = "179140d0"
+	// plainLogRelease is 1.2.0, the last without summaries and side files in its log. Its topics always grow with
+	// their namespace.
+	plainLogRelease = "3823983c"
 	// unrecordedRelease is 1.1.0, the last whose clusters keep no record of a switch.
 	unrecordedRelease = "5b666f00"
 )
@@ -27,7 +30,7 @@ const refused = 3
 const unverified = "--verify=none"
 
 // TestMixedVersions switches between two clusters while their nodes, their syncers and zankv-repair are partly
-// of an earlier release. Each scene begins with the roles that the previous one left.
+// of release 1.1.0. Each scene begins with the roles that the previous one left.
 func TestMixedVersions(t *testing.T) {
 	testkit.NeedsProcess(t)
 	t.Parallel()
@@ -35,8 +38,6 @@ func TestMixedVersions(t *testing.T) {
 	current, err := processes.Build(false)
 	must(t, err)
 	old, err := processes.BuildRelease(unrecordedRelease)
-	must(t, err)
-	last, err := processes.BuildRelease(lastRelease)
 	must(t, err)
 	var all sync.WaitGroup // the subtests mostly wait, so more of them run at once than t.Parallel would allow
 	for name, test := range map[string]func(t *testing.T, old, current processes.Binaries){
@@ -49,13 +50,28 @@ func TestMixedVersions(t *testing.T) {
 		all.Go(func() { t.Run(name, func(t *testing.T) { test(t, old, current) }) })
 	}
 	all.Wait()
-	all.Go(func() { t.Run("last release", func(t *testing.T) { testLastRelease(t, last, current) }) })
-	all.Go(func() { t.Run("rollback", func(t *testing.T) { testRollback(t, last, current) }) })
-	all.Wait()
 }
 
-// testLastRelease upgrades one cluster after the other. At each stage, both tools switch.
-func testLastRelease(t *testing.T, last, current processes.Binaries) {
+// TestRecentReleases upgrades clusters of the releases that record a switch, and goes back to them.
+func TestRecentReleases(t *testing.T) {
+	testkit.NeedsProcess(t)
+	t.Parallel()
+	must(t, processes.SeeSources())
+	current, err := processes.Build(false)
+	must(t, err)
+	for version, commit := range map[string]string{"1.3.0": lastRelease, "1.2.0": plainLogRelease} {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			last, err := processes.BuildRelease(commit)
+			must(t, err)
+			t.Run("upgrade", func(t *testing.T) { testRecentRelease(t, last, current) })
+			t.Run("rollback", func(t *testing.T) { testRollback(t, last, current) })
+		})
+	}
+}
+
+// testRecentRelease upgrades one cluster after the other. At each stage, both tools switch.
+func testRecentRelease(t *testing.T, last, current processes.Binaries) {
 	p := newPair(t, last, last)
 	thereAndBack := func(t *testing.T) {
 		for _, tool := range []processes.Binaries{last, current} {

@@ -14,7 +14,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/config"
 )
 
-// testRollback starts the last release on a log with summaries and side files, and then the current one again.
+// testRollback starts an earlier release on a log with summaries and side files, and then the current one again.
 func testRollback(t *testing.T, last, current processes.Binaries) {
 	const quiet, busy = "b", "a" // keys of partitions 0 and 1
 	linked := current

@@ -34,7 +34,7 @@ func TestGrownTopics(t *testing.T) {
 	must(t, processes.SeeSources())
 	current, err := processes.Build(false)
 	must(t, err)
-	last, err := processes.BuildRelease(lastRelease)
+	last, err := processes.BuildRelease(plainLogRelease)
 	must(t, err)
 	last.Driver = current.Driver // only ctl: the driver itself is a part of the cluster's process
 	broker, err := processes.StartKafka(t.Context(), processes.KafkaOptions{Dir: t.TempDir()})
