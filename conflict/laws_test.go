@@ -381,7 +381,7 @@ func TestConvergeJSON(t *testing.T) {
 // TestConvergeBitsLong runs long random histories of two clusters that set bits of a string.
 func TestConvergeBitsLong(t *testing.T) {
 	commands := []string{"set", "incr", "del", "soon", "bits 0", "bits 1", "bits 2", "long 0", "long 1", "long 2", "bstore 1"}
-	for seed := range uint64(testkit.Rounds(t, 4000)) {
+	for seed := range testkit.Seeds(t, 4000) {
 		try(t, func(traced bool) (*history, string) {
 			draw := rand.New(rand.NewPCG(seed, 6))
 			h := newHistory(2, PolicyDefault, []int64{5, 20}, []int64{draw.Int64N(9), 0}, nil)
@@ -396,7 +396,7 @@ func TestConvergeBitsLong(t *testing.T) {
 func TestConvergeLong(t *testing.T) {
 	sets := slices.Concat(timestampCommands[:7], []string{"sadd x", "sadd y", "sadd z", "srem x", "srem y", "sstore z"})
 	bits := slices.Concat(timestampCommands, []string{"bits 0", "bits 1", "bits 2", "bstore 1"})
-	for seed := range uint64(testkit.Rounds(t, 8000)) {
+	for seed := range testkit.Seeds(t, 8000) {
 		try(t, func(traced bool) (*history, string) {
 			draw := rand.New(rand.NewPCG(seed, 5))
 			policy, commands := PolicyDefault, timestampCommands
@@ -470,7 +470,7 @@ func TestStrictTypes(t *testing.T) {
 		h.write(0, "zrem y")
 		return h, h.checkApart()
 	})
-	for seed := range uint64(testkit.Rounds(t, 4000)) {
+	for seed := range testkit.Seeds(t, 4000) {
 		try(t, func(traced bool) (*history, string) {
 			draw := rand.New(rand.NewPCG(seed, 6))
 			h := newHistory(2, PolicyDefault, []int64{5}, []int64{draw.Int64N(4), draw.Int64N(4)}, nil)
@@ -486,7 +486,7 @@ func TestStrictTypes(t *testing.T) {
 func TestMixedTypes(t *testing.T) {
 	text, lists := commandsOf("set setkeep incr del expire persist,bits 0,bits 1,long 1,bstore 1"), commandsOf("rpush rpush rpush lpop lpop")
 	others := [][]string{lists, commandsOf("hset f,hset g,hdel f,hdel g,hstore f"), commandsOf("sadd x,sadd y,srem x,srem y,sstore y"), commandsOf("zadd x,zadd y,zrem x,zrem y,zstore x")}
-	for seed := range uint64(testkit.Rounds(t, 12000)) {
+	for seed := range testkit.Seeds(t, 12000) {
 		try(t, func(traced bool) (*history, string) {
 			draw := rand.New(rand.NewPCG(seed, 7))
 			all := slices.Concat(text, others[draw.IntN(4)], others[draw.IntN(4)])

@@ -149,7 +149,7 @@ var (
 // TestCopiesOfOneWriter: whoever takes a full sync, and whenever, all clusters end with the content
 // of the only writer. Nothing changes there, and there is no record.
 func TestCopiesOfOneWriter(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 2000)) {
+	for seed := range testkit.Seeds(t, 2000) {
 		try(t, func(traced bool) (*history, string) {
 			h := newRelays(Policy(1+seed%2), rand.New(rand.NewPCG(seed, 14)), traced)
 			// The writer forgets tombstones only in the chain. Elsewhere its watermark would wait.
@@ -184,7 +184,7 @@ func (h *relays) someOf(commands []string) []string {
 // TestCopiesConverge: all clusters write, relay and take full syncs. Under the timestamp rule they
 // end with the same content. Otherwise they differ only if one of them has a record.
 func TestCopiesConverge(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 1000)) {
+	for seed := range testkit.Seeds(t, 1000) {
 		try(t, func(traced bool) (*history, string) {
 			h := newRelays(PolicyDefault, rand.New(rand.NewPCG(seed, 15)), traced)
 			commands, strict := timestampCommands, seed/2%2 == 1

@@ -351,7 +351,7 @@ func (h *history) drawSyncs(draw *rand.Rand, commands []string) string {
 // arrived by itself. Where nothing was written, the content equals the source's exactly. Applying a
 // snapshot twice changes nothing.
 func TestTakeoverConverges(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 4000)) {
+	for seed := range testkit.Seeds(t, 4000) {
 		try(t, func(traced bool) (*history, string) {
 			draw := rand.New(rand.NewPCG(seed, 11))
 			policy, commands := PolicyDefault, timestampCommands
@@ -390,7 +390,7 @@ func TestTakeoverConverges(t *testing.T) {
 func TestTakeoverStrictly(t *testing.T) {
 	commands := commandsOf("set del expire,sadd x,sadd y,srem x,sstore y,hset f,hdel f,zadd x,zrem x,rpush rpush rpush lpop")
 	bits := append(commandsOf("bits 0,bits 1,long 1,bstore 1"), commands...)
-	for seed := range uint64(testkit.Rounds(t, 6000)) {
+	for seed := range testkit.Seeds(t, 6000) {
 		try(t, func(traced bool) (*history, string) {
 			draw := rand.New(rand.NewPCG(seed, 12))
 			h := newHistory(2, PolicyDefault, []int64{5}, []int64{draw.Int64N(9), draw.Int64N(9)}, nil)
@@ -476,7 +476,7 @@ func TestTakeoverRevivesNothing(t *testing.T) {
 // it changes nothing at the writer.
 func TestTakeoverOfOwnPast(t *testing.T) {
 	commands := commandsOf("set incr del expire,sadd x,sadd y,srem x,sstore y,hset f,hset g,hdel f,hstore g,zadd x,zrem x,rpush rpush lpop,bits 0,bits 1,bstore 1")
-	for seed := range uint64(testkit.Rounds(t, 2000)) {
+	for seed := range testkit.Seeds(t, 2000) {
 		try(t, func(traced bool) (*history, string) {
 			draw := rand.New(rand.NewPCG(seed, 13))
 			h := newHistory(2, Policy(1+seed%2), []int64{5}, []int64{0}, nil)

@@ -2,7 +2,6 @@ package replay
 
 import (
 	"math/rand/v2"
-	"os"
 	"runtime"
 	"strconv"
 	"sync"
@@ -61,22 +60,18 @@ func (f *trouble) draw(call string, partition, _ uint32) (out fault) {
 }
 
 // draws returns two generators with the same seed, for the world and for its faults.
-func draws(t *testing.T, seed uint64) (*rand.Rand, *rand.Rand) {
-	if s := os.Getenv("SEED"); s != "" {
-		seed, _ = strconv.ParseUint(s, 10, 64)
-	}
-	t.Logf("SEED=%d", seed)
+func draws(seed uint64) (*rand.Rand, *rand.Rand) {
 	return rand.New(rand.NewPCG(seed, 1)), rand.New(rand.NewPCG(seed, 2))
 }
 
 // Every mutation takes effect once and in order, whatever happens to connections, answers, leaders
 // and owners. The target checks each mutation.
 func TestAnythingHappens(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 16)) {
+	for seed := range testkit.Seeds(t, 16) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			t.Parallel()
 			testkit.Bubble(t, func(t *testing.T) {
-				r, faults := draws(t, seed)
+				r, faults := draws(seed)
 				target := newTarget(t, 1+r.IntN(3), 1+r.IntN(6), []string{"crc16", "murmur3"}[r.IntN(2)])
 				target.delay = []time.Duration{0, 20 * time.Millisecond, 50 * time.Millisecond}[seed%3]
 				target.old.Store(seed%4 == 3)
@@ -140,7 +135,7 @@ func (s *source) carryMany(t *testing.T, sink *Sink, r *rand.Rand) {
 // A closed writer leaves no goroutine running and holds no memory.
 func TestNothingIsLeft(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
-		r, faults := draws(t, 7)
+		r, faults := draws(testkit.Seed(t))
 		target := newTarget(t, 2, 5, "crc16")
 		target.fault = (&trouble{r: faults, rate: 4, left: 60, t: target}).draw
 		s := newSource(0, 1)

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // killed returns a log with a bound. Its process was killed after it had acknowledged the entries 1
@@ -278,7 +280,7 @@ func TestRestartAfterFailedSync(t *testing.T) {
 			t.Fatal(err)
 		}
 		mustClose(t, l)
-		for seed := range uint64(20) {
+		for seed := range testkit.Seeds(t, 20) {
 			o.FS = fs.crash(rand.New(rand.NewPCG(seed, 0)))
 			l := mustOpen(t, o)
 			if last := l.Group(1).LastIndex(); last != 5 {

@@ -14,7 +14,7 @@ import (
 // while a reader follows the committed ones. The reader must see the committed entries, not the
 // ones that happen to lie next in the file.
 func TestReaderAcrossOverwrites(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 40)) {
+	for seed := range testkit.Seeds(t, 40) {
 		o := &overwriting{t: t, seed: seed, r: rand.New(rand.NewPCG(seed, 1)), dir: t.TempDir(), term: 2}
 		o.open()
 		for range 60 {

@@ -15,6 +15,7 @@ import (
 	"github.com/zankv/zankv/cdc/archive/streamtest"
 	"github.com/zankv/zankv/cdc/base/s3"
 	"github.com/zankv/zankv/cdc/base/s3/s3test"
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/message"
@@ -106,7 +107,7 @@ func bucketUnits(t *testing.T, uri string, units []streamtest.Unit) int {
 func TestBucketOwnersAtOnce(t *testing.T) {
 	server := s3test.Start(t)
 	units := streamtest.New(2).Fill(200, true).Units
-	for seed := range uint64(4) {
+	for seed := range testkit.Seeds(t, 4) {
 		uri := server.URI("at once") + "&segment-bytes=8KiB"
 		if seed%2 == 1 {
 			uri += "&compression=none"

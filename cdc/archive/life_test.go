@@ -200,7 +200,7 @@ func failOnce(t *testing.T, units []streamtest.Unit, failAt int, keep bool) (fai
 // data of the current owners.
 func TestOwnersAtOnce(t *testing.T) {
 	units := streamtest.New(2).Fill(200, true).Units
-	for seed := range uint64(testkit.Rounds(t, 60)) {
+	for seed := range testkit.Seeds(t, 60) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		disk := newCrashFS()
 		lives := map[uint64]*life{}

@@ -207,7 +207,7 @@ func read(r *Reader, at changefeed.Place) (events int, err error) {
 // TestEventsOfFilteredArchives checks that a filtered archive, and one that lost its own place in
 // the log, are refused only if the missing events matter.
 func TestEventsOfFilteredArchives(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 20)) {
+	for seed := range testkit.Seeds(t, 20) {
 		s := streamtest.New(seed).Fill(10, false)
 		before := s.Event().Reached
 		s.Filtered()

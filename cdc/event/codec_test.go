@@ -14,6 +14,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event/eventpb"
 )
 
@@ -222,7 +223,7 @@ func normal(ev *Event) *Event {
 }
 
 func TestCodecAgreesWithGeneratedCode(t *testing.T) {
-	const seed = 7
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, seed))
 	var got Event
 	for n := range 5000 {

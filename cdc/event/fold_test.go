@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // life is the test's own state of one key. It computes the effect of mutations independently of
@@ -176,7 +178,7 @@ func (w *lives) changeList(m *Mutation, k *life) {
 // A fold of the logged form equals the state, down to the last version. A fold of the lines has the
 // same content.
 func TestFoldOfCollections(t *testing.T) {
-	const seed = 11
+	seed := testkit.Seed(t)
 	w := &lives{r: rand.New(rand.NewPCG(seed, seed)), keys: map[string]*life{}, clock: 1_000_000}
 	var logged, lines Fold
 	var decoded Event

@@ -103,7 +103,7 @@ func TestReplicaThatIsNotHere(t *testing.T) {
 // Replicas die and come back, one at a time, in the middle of a stream, while writes go on. No
 // event is lost or repeated.
 func TestResumeOnAnotherReplica(t *testing.T) {
-	const seed = 5
+	seed := testkit.Seed(t)
 	random := rand.New(rand.NewPCG(seed, seed))
 	h := feedtest.NewHistory()
 	h.Fill(2, 3000)

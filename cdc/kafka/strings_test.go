@@ -121,7 +121,7 @@ func foldOf(t *testing.T, all []message.Message) *event.Fold {
 // TestStringsSurviveCompaction checks that values, expiries and deletions survive compaction,
 // whatever the changes were and however far the cleaner got.
 func TestStringsSurviveCompaction(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range testkit.Seeds(t, 40) {
 		c := changing{r: rand.New(rand.NewPCG(seed, 5)), keys: map[string]event.Meta{}, time: time.Now().UnixNano()}
 		sink, g := &kept{}, target(1)
 		g.Spec.Filter.Ops = []string{"set", "setvalue", "del", "expire", "expireat", "persist", "range"}

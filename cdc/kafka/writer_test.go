@@ -47,7 +47,7 @@ func log(n int, seed uint64) (stamps []event.Stamp, events []*event.Event, names
 func TestWriter(t *testing.T) {
 	for _, format := range []changefeed.Format{changefeed.JSON, changefeed.Debezium} {
 		t.Run(string(format), func(t *testing.T) {
-			const seed = 11
+			seed := testkit.Seed(t)
 			r := rand.New(rand.NewPCG(seed, 2))
 			stamps, events, names := log(120, seed)
 			topic := topicOf(t)

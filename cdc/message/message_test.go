@@ -302,7 +302,7 @@ func formats(t *testing.T, test func(t *testing.T, format changefeed.Format)) {
 //zankv:test norace
 func TestWhatIsWrittenFoldsToTheSameState(t *testing.T) {
 	formats(t, func(t *testing.T, format changefeed.Format) {
-		for seed := range uint64(testkit.Rounds(t, 8)) {
+		for seed := range testkit.Seeds(t, 8) {
 			h := newHistory(seed)
 			h.fill(200, 3000)
 			sink := &memory{max: 1 << 10}

@@ -77,7 +77,7 @@ func (r *presentRows) Next(context.Context) (*event.Event, event.Names, error) {
 // Whoever keeps the last record of each key has the state, although writers take turns at random
 // places, and the state that they read is ahead of the changes.
 func TestLastRecordOfAKeyIsItsState(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 20)) {
+	for seed := range testkit.Seeds(t, 20) {
 		synctest.Test(t, func(t *testing.T) { lastRecords(t, seed) })
 	}
 }

@@ -109,7 +109,7 @@ func unitsOf(units []streamtest.Unit) (unit []int, last []int) {
 //
 //zankv:test system
 func TestEverySingleFaultIsFound(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 2)) {
+	for seed := range testkit.Seeds(t, 2) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		s := streamtest.New(seed).Fill(90, true)
 		s.Event()

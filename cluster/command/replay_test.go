@@ -195,7 +195,7 @@ func (s *replayStory) fail(format string, args ...any) {
 }
 
 func TestSitesConverge(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 100)) {
+	for seed := range testkit.Seeds(t, 100) {
 		playReplay(t, seed, 40+int(seed%5)*60)
 	}
 }

@@ -324,7 +324,7 @@ func (f *flightModel) compareScores(r *rand.Rand, key string, m *event.Meta, ite
 // changes. This holds after rollbacks, and after earlier batches were applied or dropped.
 func TestWritesSeeTheOpenBatch(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(testkit.Rounds(t, 20)) {
+	for seed := range testkit.Seeds(t, 20) {
 		r := rand.New(rand.NewPCG(seed, 4))
 		f := newFlightModel(t, seed%2 == 1)
 		for range 12 {

@@ -66,7 +66,7 @@ func (m *model) do(a action) error {
 // TestNextAfterAnything carries out random steps, and gives each up after a random number of
 // actions. The last one must always come to its end.
 func TestNextAfterAnything(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 3000)) {
+	for seed := range testkit.Seeds(t, 3000) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		m := newModel()
 		for n := range 6 {

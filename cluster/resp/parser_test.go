@@ -90,7 +90,7 @@ func TestSplitsDontMatter(t *testing.T) {
 	// Redis accepts or refuses a line over 64 KiB depending on how it was split, so these inputs
 	// are tested only here.
 	for _, in := range append(malformed, strings.Repeat("a", 70000)+"\r\n", "*"+strings.Repeat("0", 70000)+"1\r\n") {
-		for seed := range uint64(5) {
+		for seed := range testkit.Seeds(t, 5) {
 			checkSplits(t, []byte(in), seed)
 			if len(in) > 5000 {
 				break

@@ -62,7 +62,7 @@ func TestCommitIsOneWrite(t *testing.T) {
 // then match the rows exactly, and applying the rest of the log must give the same result as
 // without the crash.
 func TestCrashAnywhere(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 6)) {
+	for seed := range testkit.Seeds(t, 6) {
 		r := rand.New(rand.NewPCG(seed, 4))
 		w := newWorld()
 		w.replicates = seed%2 == 1

@@ -19,7 +19,7 @@ import (
 // another store.
 func TestCacheEqualsEngine(t *testing.T) {
 	cache := NewCache(1, 0)
-	for seed := range uint64(testkit.Rounds(t, 5)) {
+	for seed := range testkit.Seeds(t, 5) {
 		r := rand.New(rand.NewPCG(seed, 8))
 		w := newWorld()
 		w.replicates = seed%2 == 1

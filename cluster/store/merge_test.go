@@ -13,7 +13,7 @@ import (
 // TestMergedEqualsApplied: rows under an overlay read as if the overlay had been written, in either
 // direction.
 func TestMergedEqualsApplied(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 60)) {
+	for seed := range testkit.Seeds(t, 60) {
 		r := rand.New(rand.NewPCG(seed, 3))
 		key := func() []byte { return fmt.Appendf(nil, "%c%c", "abc"[r.IntN(3)], "uvwxyz"[r.IntN(6)]) }
 		plain, under := memEngine(t), memEngine(t)

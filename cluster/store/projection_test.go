@@ -129,7 +129,7 @@ func compareOwn(t testing.TB, s *Store, w *world) {
 // TestFoldEqualsModel applies random entries in random commits and compares the store with the
 // model after each commit. Sometimes it cleans, trims or reopens the store.
 func TestFoldEqualsModel(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 20)) {
+	for seed := range testkit.Seeds(t, 20) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
 			w := newWorld()
@@ -203,7 +203,7 @@ func rowsOf(t testing.TB, r engine.Reader) []byte {
 // TestBatchingDoesNotShow: the same entries give the same rows, byte for byte, whether they are
 // committed one by one, all at once or in random groups.
 func TestBatchingDoesNotShow(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 10)) {
+	for seed := range testkit.Seeds(t, 10) {
 		r := rand.New(rand.NewPCG(seed, 2))
 		w := newWorld()
 		w.replicates = seed%2 == 1

@@ -131,7 +131,7 @@ func registersOf(t testing.TB, rows []event.Mutation) map[register]bool {
 // so from the beginning and from any key, and with any size of the pieces. Expired keys are
 // included.
 func TestFullRows(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 15)) {
+	for seed := range testkit.Seeds(t, 15) {
 		r := rand.New(rand.NewPCG(seed, 5))
 		w := newWorld()
 		w.replicates = true

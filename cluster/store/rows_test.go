@@ -102,7 +102,7 @@ func equalElements(t testing.TB, fold *event.Fold, key string, m *event.Meta, wa
 // TestRowsFoldToTheState reads random stores as rows, in small and large pieces, from the beginning
 // and from any key.
 func TestRowsFoldToTheState(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 15)) {
+	for seed := range testkit.Seeds(t, 15) {
 		r := rand.New(rand.NewPCG(seed, 3))
 		w := newWorld()
 		w.replicates = seed%2 == 1

@@ -134,7 +134,7 @@ func TestWatermarkRises(t *testing.T) {
 // read or checksum changes.
 func TestReclaim(t *testing.T) {
 	gone, kept := 0, 0
-	for seed := range uint64(testkit.Rounds(t, 8)) {
+	for seed := range testkit.Seeds(t, 8) {
 		r := rand.New(rand.NewPCG(seed, 9))
 		w := newWorld()
 		w.replicates = true

@@ -4,13 +4,14 @@ package streamtest
 import (
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 )
 
 // TestStreamsAreRight checks the generated streams themselves. So if a package under test rejects
 // one, the fault is in that package.
 func TestStreamsAreRight(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range testkit.Seeds(t, 200) {
 		s := New(seed).Fill(100, true)
 		var p event.Parser
 		var l event.Line

@@ -1,6 +1,7 @@
 package testkit_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
@@ -18,5 +19,15 @@ func TestNew(t *testing.T) {
 	t.Setenv("ZANKV_SEED", "random")
 	if a, b := testkit.Seed(t), testkit.Seed(t); a == b {
 		t.Errorf("ZANKV_SEED=random gave %d twice", a)
+	}
+}
+
+func TestSeeds(t *testing.T) {
+	t.Setenv("ZANKV_EFFORT", "2")
+	for seed, want := range map[string][]uint64{"": {0, 1, 2, 3}, "17": {17, 18, 19, 20}} {
+		t.Setenv("ZANKV_SEED", seed)
+		if got := slices.Collect(testkit.Seeds(t, 2)); !slices.Equal(got, want) {
+			t.Errorf("ZANKV_SEED=%q: got %v, want %v", seed, got, want)
+		}
 	}
 }

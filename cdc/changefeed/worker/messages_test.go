@@ -160,9 +160,7 @@ func (s *topic) last(partition uint32) (p event.Position) {
 // This tests the whole chain with the writer that Kafka and files use. Owners die at random and the
 // log is truncated. In the end the sink's lines must be valid one by one, without repeats.
 func TestRandomDeathsWithMessages(t *testing.T) {
-	first := rand.Uint64N(1 << 32)
-	for i := range uint64(testkit.Rounds(t, 10)) {
-		seed := first + i
+	for seed := range testkit.Seeds(t, 10) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { runMessages(t, seed) })
 		})

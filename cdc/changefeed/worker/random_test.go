@@ -27,9 +27,7 @@ type chaos struct {
 // and the registry fail. The sink must still get each event once and in order, and no checkpoint
 // may ever be ahead of it.
 func TestRandomDeaths(t *testing.T) {
-	first := rand.Uint64N(1 << 32)
-	for i := range uint64(testkit.Rounds(t, 20)) {
-		seed := first + i
+	for seed := range testkit.Seeds(t, 20) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { runChaos(t, seed) })
 		})

@@ -108,7 +108,7 @@ func TestAddedTableIsBackfilledAlone(t *testing.T) {
 
 // Readers end up with the last definition's keys, whenever updates, pauses and crashes come.
 func TestSinkFollowsItsDefinition(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 300)) {
+	for seed := range testkit.Seeds(t, 300) {
 		in(t, 1, func(w *world) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			if w.spec.From = changefeed.FromSnapshot; r.IntN(2) == 0 {

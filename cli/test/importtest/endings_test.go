@@ -96,7 +96,7 @@ func TestSourceFailsDuringCutover(t *testing.T) {
 		for m, fault := range []string{"dies", "restarts empty", "fails over"} {
 			t.Run(step[:1]+" "+fault, func(t *testing.T) {
 				t.Parallel()
-				random := rand.New(rand.NewPCG(*seed, uint64(3*n+m)))
+				random := rand.New(rand.NewPCG(testkit.Seed(t), uint64(3*n+m)))
 				failDuringCutover(t, step, fault, time.Duration(random.IntN(5000))*time.Microsecond)
 			})
 		}

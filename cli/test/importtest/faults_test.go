@@ -1,7 +1,6 @@
 package importtest
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"regexp"
@@ -16,8 +15,6 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
 )
-
-var seed = flag.Uint64("seed", 1, "seed of the random commands")
 
 const startsOver = "starting over with a full sync"
 
@@ -34,7 +31,7 @@ func TestKills(t *testing.T) {
 	replica := master.startReplica(t)
 	fill(t, master, 20_000)
 	w := newWorld(t, master.address(), 3, 3)
-	load := startWorkload(t, *seed, master)
+	load := startWorkload(t, testkit.Seed(t), master)
 	load.runs(100)
 	restart := func() {
 		w.checkSaid(startsOver, false)
@@ -101,7 +98,7 @@ func TestRandomCommands(t *testing.T) {
 	t.Parallel()
 	master := startSource(t)
 	w := newWorld(t, master.address(), 1, 3)
-	load := startWorkload(t, *seed+1000, master)
+	load := startWorkload(t, testkit.Seed(t)+1000, master)
 	load.runs(500)
 	w.start()
 	load.runs(1500)

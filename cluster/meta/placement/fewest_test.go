@@ -41,7 +41,7 @@ func TestFewestCopies(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			copiesBefore, fewestBefore := copies, fewest
-			for seed := range uint64(testkit.Rounds(t, 8)) {
+			for seed := range testkit.Seeds(t, 8) {
 				rng := rand.New(rand.NewPCG(seed, 3))
 				w := smallWorld(rng)
 				if err := w.settle(10000); err != nil {

@@ -29,7 +29,7 @@ func random(rng *rand.Rand) (meta.Namespace, []Candidate) {
 }
 
 func TestInitialProperties(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 3000)) {
+	for seed := range testkit.Seeds(t, 3000) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		ns, cs := random(rng)
 		placements, err := Initial(ns, cs)
@@ -49,7 +49,7 @@ func TestInitialProperties(t *testing.T) {
 
 // TestInitialIsBalanced: Next leaves a new namespace alone, if it is the only one.
 func TestInitialIsBalanced(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 1000)) {
+	for seed := range testkit.Seeds(t, 1000) {
 		rng := rand.New(rand.NewPCG(seed, 4))
 		ns, candidates := random(rng)
 		placements, err := Initial(ns, candidates)
@@ -139,7 +139,7 @@ func checkLoad(cs []Candidate, replicas, leaders map[meta.NodeID]int) error {
 // TestLeadersAreOptimal compares the balance of leaders with every possible choice, in small
 // clusters.
 func TestLeadersAreOptimal(t *testing.T) {
-	for seed := range uint64(testkit.Rounds(t, 300)) {
+	for seed := range testkit.Seeds(t, 300) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		ns, cs := random(rng)
 		ns.Partitions = 1 + rng.IntN(5)

@@ -13,10 +13,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 )
 
-var (
-	simSeed   = flag.Uint64("sim-seed", 1, "seed of TestSimulation's first cluster")
-	simRounds = flag.Int("sim-rounds", 4, "how often each cluster goes through trouble and calms down")
-)
+var simRounds = flag.Int("sim-rounds", 4, "how often each cluster goes through trouble and calms down")
 
 // sim is a world with random events.
 type sim struct {
@@ -35,11 +32,11 @@ type sim struct {
 //
 //zankv:test system
 func TestSimulation(t *testing.T) {
-	for seed := *simSeed; seed < *simSeed+uint64(testkit.Rounds(t, 1)); seed++ {
+	for seed := range testkit.Seeds(t, 1) {
 		s := newSim(seed)
 		for round := range *simRounds {
 			if err := s.round(); err != nil {
-				t.Fatalf("seed %d, round %d: %v (run again: -run TestSimulation -sim-seed %d)", seed, round, err, seed)
+				t.Fatalf("seed %d, round %d: %v", seed, round, err)
 			}
 		}
 		t.Logf("seed %d: %d events, %d steps, %d replicas copied in recovery, %d at least", seed, s.events, s.done, s.recovered, s.bound)

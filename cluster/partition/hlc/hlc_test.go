@@ -4,6 +4,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 func TestNextFollowsTheWallClock(t *testing.T) {
@@ -51,7 +53,7 @@ func TestWallNeverRunsBackward(t *testing.T) {
 // TestTimesNeverComeTwice: reserved times never repeat, always rise, and are never below the wall
 // clock, whatever the wall clock does and whatever is observed.
 func TestTimesNeverComeTwice(t *testing.T) {
-	const seed = 11
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, seed))
 	var c Clock
 	highest := int64(0)
