@@ -2,6 +2,7 @@ package archtest
 
 import (
 	"go/ast"
+	"slices"
 	"testing"
 )
 
@@ -26,5 +27,15 @@ func TestNodeOnlyWires(t *testing.T) {
 	}
 	if functions == 0 || functions > most {
 		t.Errorf("package datanode has %d functions, want 1 to %d: %s", functions, most, advice)
+	}
+}
+
+// TestFewOpenANode keeps tests from growing harnesses of their own.
+func TestFewOpenANode(t *testing.T) {
+	openers := []string{"cli/zankv", "cluster/local", "cli/test/testnode"}
+	for _, s := range tree(t) {
+		if len(uses(s.file, []string{"datanode.Open"})) > 0 && (s.test || !slices.Contains(openers, s.folder)) {
+			t.Errorf("%s calls datanode.Open: use package local, virtual or testnode", s.path)
+		}
 	}
 }

@@ -1,11 +1,8 @@
 package costs
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"net"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,15 +10,12 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cli/test/virtual"
 	"github.com/zankv/zankv/cluster/command/commandtest"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/rocks"
 	"github.com/zankv/zankv/cluster/memory"
-	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/meta/admin"
-	"github.com/zankv/zankv/cluster/meta/memmeta"
 	"github.com/zankv/zankv/wal"
 )
 
@@ -34,44 +28,19 @@ type node struct {
 }
 
 func startNode(t *testing.T, n int) *node {
-	d, store, shared := &node{n: n}, memmeta.New(), rocks.NewShared(rocks.SharedOptions{})
-	listen := func() net.Listener {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		must(t, err)
-		return l
-	}
-	port := listen()
+	d, shared := &node{n: n}, rocks.NewShared(rocks.SharedOptions{})
+	t.Cleanup(func() { shared.Close() })
 	d.log.FS = wal.OS
-	opened, err := datanode.Open(t.Context(), datanode.Options{
-		ClusterID: "costs", DataDir: t.TempDir(), Advertise: "127.0.0.1", Meta: store, Tick: 20 * time.Millisecond,
-		Logger: slog.New(slog.DiscardHandler), DiskSpace: testkit.EmptyDisk, Memory: memory.Parts{RowCache: 1},
-		LogFS: &d.log,
-		Listeners: datanode.Listeners{
-			Redis: listen(), HTTP: listen(), GRPC: listen(), Raft: listen(),
-			Namespace: map[string]net.Listener{"default": port},
-		},
-		OpenEngine: func(dir string) (engine.Engine, error) {
+	c := &virtual.Cluster{ID: "costs", Partitions: 1, Tune: func(o *datanode.Options) {
+		o.Tick, o.Memory = 20*time.Millisecond, memory.Parts{RowCache: 1}
+		o.LogFS, o.LogDiskBytes, o.LogSegmentBytes = &d.log, 0, 0
+		o.OpenEngine = func(dir string) (engine.Engine, error) {
 			e, err := rocks.Open(dir, shared, rocks.Options{})
 			return meteredEngine{e, meteredReader{e, &d.meter}}, err
-		},
-	})
-	must(t, err)
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error)
-	go func() { ended <- opened.Run(ctx) }()
-	d.client = redis.NewClient(&redis.Options{
-		Addr: port.Addr().String(), Protocol: 2, ReadTimeout: testkit.Patience, MaxRetries: -1,
-	})
-	t.Cleanup(func() {
-		cancel()
-		must(t, errors.Join(d.client.Close(), <-ended, opened.Close(), store.Close()))
-		shared.Close()
-	})
-	ns := meta.DefaultNamespace()
-	ns.Name, ns.Partitions, ns.Replicas = "default", 1, 1
-	_, err = admin.CreateNamespace(t.Context(), store, admin.CreateOptions{Namespace: ns})
-	must(t, err)
-	must(t, opened.Serves(t.Context(), "default"))
+		}
+	}}
+	c.Start(t)
+	d.client = c.Client(0)
 	return d
 }
 

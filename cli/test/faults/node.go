@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cli/test/testnode"
 	"github.com/zankv/zankv/cluster/datanode"
-	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/wal"
 )
@@ -111,12 +111,7 @@ func (n *Node) TryStart() error {
 	opts := n.options(p, disk)
 	p.run(func(ctx context.Context) error {
 		defer disk.close()
-		node, err := datanode.Open(ctx, opts)
-		if err != nil {
-			return err
-		}
-		n.id.Store(uint64(node.ID()))
-		return errors.Join(node.Run(ctx), node.Close())
+		return testnode.Run(ctx, opts, func(node *datanode.Node) { n.id.Store(uint64(node.ID())) })
 	})
 	synctest.Wait()
 	return n.Exit()
@@ -124,21 +119,16 @@ func (n *Node) TryStart() error {
 
 func (n *Node) options(p *process, disk *mount) datanode.Options {
 	listen := func(port int) net.Listener { return p.listen(n.firstPort + port) }
-	opts := datanode.Options{
-		ClusterID: clusterID, DataDir: n.dir, Advertise: "127.0.0.1", Tags: n.Tags, Version: "test",
-		Listeners: datanode.Listeners{
-			Redis: listen(redisPort), HTTP: listen(httpPort), GRPC: listen(grpcPort), Raft: listen(raftPort),
-			Namespace: map[string]net.Listener{Namespace: listen(namespacePort)},
-			Cluster:   map[string]net.Listener{Namespace: listen(clusterPort)},
-		},
-		Meta: p.etcd, Logger: p.log, Dial: p.dial, OpenEngine: n.noting(disk.openEngine), EngineName: "test", LogFS: logFS{wal.OS, disk},
-		Clock:    func() time.Time { return time.Now().Add(n.ClockOffset()) },
-		HandOver: 15 * time.Second, LeaderReturn: 10 * time.Second, // as in the default configuration
-		ProbeDisk: true, Memory: memory.Parts{RowCache: 1 << 20, Changefeeds: 8 << 20},
-		Changefeeds:  n.c.Sinks.options(p),
-		LogDiskBytes: 1 << 30, LogSegmentBytes: 64 << 10,
-		DiskSpace: testkit.EmptyDisk,
-	}
+	opts := testnode.Options(clusterID, n.dir, p.etcd, datanode.Listeners{
+		Redis: listen(redisPort), HTTP: listen(httpPort), GRPC: listen(grpcPort), Raft: listen(raftPort),
+		Namespace: map[string]net.Listener{Namespace: listen(namespacePort)},
+		Cluster:   map[string]net.Listener{Namespace: listen(clusterPort)},
+	})
+	opts.Tags, opts.Logger, opts.Dial, opts.Changefeeds = n.Tags, p.log, p.dial, n.c.Sinks.options(p)
+	opts.OpenEngine, opts.EngineName = n.noting(disk.openEngine), "test"
+	opts.LogFS, opts.LogSegmentBytes, opts.ProbeDisk = logFS{wal.OS, disk}, 64<<10, true
+	opts.Clock = func() time.Time { return time.Now().Add(n.ClockOffset()) }
+	opts.HandOver, opts.LeaderReturn = 15*time.Second, 10*time.Second // as in the default configuration
 	if tune := n.c.opts.Node; tune != nil {
 		tune(n, &opts)
 	}

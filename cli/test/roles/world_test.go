@@ -19,14 +19,11 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 	"github.com/zankv/zankv/cdc/sink"
+	"github.com/zankv/zankv/cli/test/testnode"
 	"github.com/zankv/zankv/cluster/auth/audit"
 	hashes "github.com/zankv/zankv/cluster/auth/password"
 	"github.com/zankv/zankv/cluster/datanode"
-	"github.com/zankv/zankv/cluster/engine"
-	"github.com/zankv/zankv/cluster/engine/mem"
-	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/meta/admin"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
@@ -193,15 +190,7 @@ func (w *world) cluster(id string, hosts ...string) *cluster {
 	for name, secret := range stored() {
 		ns := meta.DefaultNamespace()
 		ns.Name, ns.Partitions, ns.Replicas, ns.Password = name, len(hosts), 1, secret
-		_, err := admin.CreateNamespace(w.t.Context(), c.store,
-			admin.CreateOptions{Namespace: ns, MinNodes: len(hosts)})
-		w.must(err)
-	}
-	for name := range stored() {
-		w.must(admin.WaitReady(w.t.Context(), c.store, name))
-		for _, n := range started {
-			w.must(n.Serves(w.t.Context(), name))
-		}
+		testnode.CreateNamespace(w.t, c.store, ns, started...)
 	}
 	return c
 }
@@ -219,25 +208,18 @@ func (c *cluster) startNode(host string) *datanode.Node {
 	sinks := sink.All(sink.Options{
 		Cluster: c.id, Nodes: []string{n.grpc}, Dial: []grpc.DialOption{c.from(host).Option()},
 	})
-	o := datanode.Options{
-		ClusterID: c.id, DataDir: n.dir, Advertise: host, Version: "test", Listeners: ports, Meta: c.store,
-		OpenEngine: func(dir string) (engine.Engine, error) { return mem.Open(dir, mem.Options{}) }, EngineName: "mem",
-		Logger: slog.New(slog.DiscardHandler), Dial: c.from(host), Tick: time.Second, ElectionTicks: 10,
-		Memory:       memory.Parts{RowCache: 1 << 20},
-		LogDiskBytes: 1 << 30, LogSegmentBytes: 1 << 20, DiskSpace: testkit.EmptyDisk,
-		Allow: allow, OperatorToken: c.setup.token, TLSMode: c.setup.mode, TLS: c.processKeys(host),
-		Changefeeds: datanode.Changefeeds{
-			Registry: c.store.Changefeeds(), Off: true, // no sink is ever opened for writing
-			Checks: sinks.Check, CloseSinks: sinks.Close,
-		},
+	o := testnode.Options(c.id, n.dir, c.store, ports)
+	o.Advertise, o.Dial, o.Tick, o.ElectionTicks = host, c.from(host), time.Second, 10
+	o.Allow, o.OperatorToken, o.TLSMode, o.TLS = allow, c.setup.token, c.setup.mode, c.processKeys(host)
+	o.Changefeeds = datanode.Changefeeds{
+		Registry: c.store.Changefeeds(), Off: true, // no sink is ever opened for writing
+		Checks: sinks.Check, CloseSinks: sinks.Close,
 	}
 	if c.tune != nil {
 		c.tune(&o)
 	}
-	opened, err := datanode.Open(c.t.Context(), o)
-	c.must(err)
-	c.t.Cleanup(func() { c.must(opened.Close()) })
-	c.run(opened.Run)
+	opened, stop := testnode.Start(c.t, o)
+	c.t.Cleanup(stop)
 	c.nodes = append(c.nodes, n)
 	return opened
 }

@@ -21,7 +21,7 @@ import (
 
 // grower returns that part of a placement driver, because the cluster has none.
 func (c *Cluster) grower() (g *growth.Grower, disconnect func()) {
-	web := direct.HTTP(2, c.Host.Neighbour().Dial)
+	web := direct.HTTP(2, c.nodes[0].neighbour().dialer())
 	return growth.New(growth.Options{
 		Meta: c.store, Office: c.store, Logger: c.Logger, Grown: func() {}, Settled: func(*meta.Placement) bool { return true },
 		Send: func(ctx context.Context, within time.Duration, n *meta.Node, r nodeapi.Request, answer any) error {
@@ -43,13 +43,13 @@ func (c *Cluster) order(partitions int) growth.Order {
 }
 
 // Obstacles describes those that the dry run of a growth finds.
-func (c *Cluster) Obstacles(t *testing.T, partitions int) string {
+func (c *Cluster) Obstacles(t testing.TB, partitions int) string {
 	t.Helper()
 	return fmt.Sprint(c.DryRun(t, partitions).Obstacles)
 }
 
 // DryRun returns the report on a growth.
-func (c *Cluster) DryRun(t *testing.T, partitions int) *growth.Report {
+func (c *Cluster) DryRun(t testing.TB, partitions int) *growth.Report {
 	t.Helper()
 	g, disconnect := c.grower()
 	defer disconnect()
@@ -61,7 +61,7 @@ func (c *Cluster) DryRun(t *testing.T, partitions int) *growth.Report {
 }
 
 // Grow multiplies the partitions of Namespace.
-func (c *Cluster) Grow(t *testing.T, partitions int) {
+func (c *Cluster) Grow(t testing.TB, partitions int) {
 	t.Helper()
 	if obstacles, err := c.TryGrow(t.Context(), partitions, testkit.Patience); err != nil || len(obstacles) > 0 {
 		t.Fatalf("the growth of %s: %v, %+v", c.ID, err, obstacles)

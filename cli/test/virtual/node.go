@@ -2,9 +2,6 @@ package virtual
 
 import (
 	"cmp"
-	"context"
-	"errors"
-	"log/slog"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -13,38 +10,24 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/zankv/zankv/cdc/base/direct"
-	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 	"github.com/zankv/zankv/cdc/sink"
+	"github.com/zankv/zankv/cli/test/testnode"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/mem"
-	"github.com/zankv/zankv/cluster/memory"
+	_ "github.com/zankv/zankv/replay"          // the sink zankv://
+	_ "github.com/zankv/zankv/replay/viakafka" // the definitions of links through Kafka
 )
 
 // node is one machine of a cluster.
 type node struct {
+	machine
 	engines                                   sync.Map // by directory
-	host                                      *memnet.Host
 	dir                                       string
 	grpc, http, shared, bound, raft, sentinel string
 	behind                                    atomic.Bool // its clock lags
 	*datanode.Node
 	stop func() // nil while it is down
-}
-
-func (n *node) start(t *testing.T, c *Cluster) {
-	opened, err := datanode.Open(t.Context(), n.options(t, c))
-	must(t, err)
-	ctx, cancel := context.WithCancel(direct.WithNetwork(context.Background(), n.host.Dial))
-	ended := make(chan error)
-	go func() { ended <- opened.Run(ctx) }()
-	n.Node, n.stop = opened, func() {
-		n.stop = nil
-		cancel()
-		must(t, errors.Join(<-ended, opened.Close()))
-	}
 }
 
 func (n *node) now() time.Time {
@@ -54,9 +37,10 @@ func (n *node) now() time.Time {
 	return time.Now()
 }
 
-func (n *node) options(t *testing.T, c *Cluster) datanode.Options {
+// openPorts listens at the addresses of the last start, or at new ones.
+func (n *node) openPorts(t testing.TB, c *Cluster) datanode.Listeners {
 	listen := func(address *string) net.Listener {
-		l, err := n.host.Listen(cmp.Or(*address, "127.0.0.1:0"))
+		l, err := n.listen(cmp.Or(*address, "127.0.0.1:0"))
 		must(t, err)
 		*address = l.Addr().String()
 		return l
@@ -68,31 +52,35 @@ func (n *node) options(t *testing.T, c *Cluster) datanode.Options {
 	if c.Peers != "" {
 		ports.Sentinel = map[string]net.Listener{Namespace: listen(&n.sentinel)}
 	}
-	tick, electionTicks := time.Second, 10 // a lone node needs few ticks, and each costs CPU time
-	if c.Nodes > 1 {
-		tick, electionTicks = 250*time.Millisecond, 5
+	return ports
+}
+
+func (n *node) options(t testing.TB, c *Cluster) datanode.Options {
+	o := testnode.Options(c.ID, n.dir, c.store, n.openPorts(t, c))
+	o.Logger, o.Dial = cmp.Or(c.Logger, o.Logger), n.dialer()
+	o.Clock, o.ClockOffset, o.Retention, o.StartClosed = n.now, c.Clock, c.retention, c.StartClosed
+	switch {
+	case c.Host == nil: // the defaults suit the real clock
+	case c.Nodes > 1:
+		o.Tick, o.ElectionTicks = 250*time.Millisecond, 5
+	default: // a lone node needs few ticks, and each costs CPU time
+		o.Tick, o.ElectionTicks = time.Second, 10
 	}
-	rowCache := int64(1 << 20)
+	o.OpenEngine = func(dir string) (engine.Engine, error) {
+		e, err := mem.Open(dir, mem.Options{Disk: c.Disk})
+		n.engines.Store(dir, e)
+		return e, err
+	}
 	if c.Disk != nil {
-		rowCache = -1
+		o.Memory.RowCache = -1
 	}
-	dial := direct.Dial(n.host.Dial)
-	sinks := sink.All(sink.Options{Cluster: c.ID, Nodes: []string{n.grpc}, Dial: []grpc.DialOption{dial.Option()}})
-	return datanode.Options{
-		ClusterID: c.ID, DataDir: n.dir, Advertise: "127.0.0.1", Version: "test", Listeners: ports, Meta: c.store,
-		OpenEngine: func(dir string) (engine.Engine, error) {
-			e, err := mem.Open(dir, mem.Options{Disk: c.Disk})
-			n.engines.Store(dir, e)
-			return e, err
-		},
-		Logger: cmp.Or(c.Logger, slog.New(slog.DiscardHandler)), Dial: dial, EngineName: "mem",
-		Tick: tick, ElectionTicks: electionTicks,
-		Clock: n.now, ClockOffset: c.Clock, Retention: c.retention,
-		Memory:       memory.Parts{RowCache: rowCache, Changefeeds: 8 << 20},
-		LogDiskBytes: 1 << 30, LogSegmentBytes: 1 << 20, DiskSpace: testkit.EmptyDisk, StartClosed: c.StartClosed,
-		Changefeeds: datanode.Changefeeds{
-			Registry: c.store.Changefeeds(),
-			Sinks:    sinks.Open, Checks: sinks.Check, OpenArchive: sinks.OpenArchive, CloseSinks: sinks.Close,
-		},
+	sinks := sink.All(sink.Options{Cluster: c.ID, Nodes: []string{n.grpc}, Dial: []grpc.DialOption{o.Dial.Option()}})
+	o.Changefeeds = datanode.Changefeeds{
+		Registry: c.store.Changefeeds(),
+		Sinks:    sinks.Open, Checks: sinks.Check, OpenArchive: sinks.OpenArchive, CloseSinks: sinks.Close,
 	}
+	if c.Tune != nil {
+		c.Tune(&o)
+	}
+	return o
 }

@@ -67,7 +67,7 @@ func TestChangefeedOfAllDatabases(t *testing.T) {
 			return hasLine(got.String(), `"namespace":"`+namespace+`"`, `"value":"`+value+`"`)
 		})
 	}
-	feeds := func() map[string]*changefeed.Feed { return c.store.Changefeeds().View().Feeds }
+	feeds := func() map[string]*changefeed.Feed { return c.nodes.Meta().Changefeeds().View().Feeds }
 	defined := func(want ...string) {
 		t.Helper()
 		if ids := slices.Sorted(maps.Keys(feeds())); !slices.Equal(ids, want) {

@@ -3,9 +3,6 @@ package app
 import (
 	"context"
 	"fmt"
-	"log/slog"
-	"net"
-	"sync"
 	"testing"
 	"time"
 
@@ -13,14 +10,9 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
-	"github.com/zankv/zankv/cdc/sink"
+	"github.com/zankv/zankv/cli/test/virtual"
 	"github.com/zankv/zankv/cluster/datanode"
-	"github.com/zankv/zankv/cluster/engine"
-	"github.com/zankv/zankv/cluster/engine/mem"
-	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
-	metaadmin "github.com/zankv/zankv/cluster/meta/admin"
-	"github.com/zankv/zankv/cluster/meta/memmeta"
 	"github.com/zankv/zankv/cluster/peer/equal"
 )
 
@@ -29,7 +21,7 @@ import (
 type nodeCluster struct {
 	t     *testing.T
 	id    string
-	store *memmeta.Store
+	nodes *virtual.Cluster
 	grpc  string
 	http  string
 	end   func() // stops the node; further calls do nothing
@@ -38,49 +30,15 @@ type nodeCluster struct {
 
 func newNodeCluster(t *testing.T, id string, partitions int, tune ...func(*datanode.Options)) *nodeCluster {
 	t.Helper()
-	c := &nodeCluster{t: t, id: id, store: memmeta.New()}
-	t.Cleanup(func() { _ = c.store.Close() })
-	listen := func() net.Listener {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
+	nodes := &virtual.Cluster{ID: id, Partitions: partitions, Tune: func(o *datanode.Options) {
+		o.Tick, o.ElectionTicks, o.Memory.Changefeeds, o.LogSegmentBytes = 20*time.Millisecond, 10, 16<<20, 8<<20
+		for _, change := range tune {
+			change(o)
 		}
-		return l
-	}
-	l := datanode.Listeners{Redis: listen(), HTTP: listen(), GRPC: listen(), Raft: listen(), Namespace: map[string]net.Listener{"default": listen()}}
-	c.grpc, c.http = l.GRPC.Addr().String(), l.HTTP.Addr().String()
-	known := sink.All(sink.Options{Cluster: id, Nodes: []string{c.grpc}})
-	o := datanode.Options{
-		ClusterID: id, DataDir: t.TempDir(), Advertise: "127.0.0.1", Version: "test", Listeners: l, Meta: c.store,
-		OpenEngine: func(dir string) (engine.Engine, error) { return mem.Open(dir, mem.Options{}) }, EngineName: "mem",
-		Logger: slog.New(slog.DiscardHandler), Tick: 20 * time.Millisecond, ElectionTicks: 10, Memory: memory.Parts{RowCache: 1 << 20, Changefeeds: 16 << 20},
-		LogDiskBytes: 1 << 30, LogSegmentBytes: 8 << 20, DiskSpace: testkit.EmptyDisk,
-		Changefeeds: datanode.Changefeeds{
-			Registry: c.store.Changefeeds(), Sinks: known.Open, Checks: known.Check, OpenArchive: known.OpenArchive, CloseSinks: known.Close,
-		},
-	}
-	for _, change := range tune {
-		change(&o)
-	}
-	node, err := datanode.Open(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(context.Background())
-	over := make(chan error, 1)
-	go func() { over <- node.Run(ctx) }()
-	c.end = sync.OnceFunc(func() {
-		stop()
-		if err := <-over; err != nil {
-			t.Errorf("node of %s: %v", id, err)
-		}
-		if err := node.Close(); err != nil {
-			t.Errorf("node of %s: close: %v", id, err)
-		}
-	})
-	t.Cleanup(c.end)
-	c.namespace("default", partitions)
-	c.Client = redis.NewClient(&redis.Options{Addr: l.Namespace["default"].Addr().String(), PoolSize: 4, ReadTimeout: time.Minute})
+	}}
+	nodes.Start(t)
+	c := &nodeCluster{t: t, id: id, nodes: nodes, grpc: nodes.GRPC, http: nodes.HTTP, end: nodes.Stop}
+	c.Client = redis.NewClient(&redis.Options{Addr: nodes.Bound()[0], PoolSize: 4, ReadTimeout: time.Minute})
 	t.Cleanup(func() { _ = c.Client.Close() })
 	return c
 }
@@ -88,16 +46,7 @@ func newNodeCluster(t *testing.T, id string, partitions int, tune ...func(*datan
 // namespace creates a namespace and waits until its partitions have leaders.
 func (c *nodeCluster) namespace(name string, partitions int) {
 	c.t.Helper()
-	ns := meta.DefaultNamespace()
-	ns.Name, ns.Partitions, ns.Replicas = name, partitions, 1
-	ctx, cancel := context.WithTimeout(c.t.Context(), testkit.Patience)
-	defer cancel()
-	if _, err := metaadmin.CreateNamespace(ctx, c.store, metaadmin.CreateOptions{Namespace: ns, MinNodes: 1}); err != nil {
-		c.t.Fatal(err)
-	}
-	if err := metaadmin.WaitReady(ctx, c.store, name); err != nil {
-		c.t.Fatal(err)
-	}
+	c.nodes.CreateNamespace(c.t, name, func(ns *meta.Namespace) { ns.Partitions = partitions })
 }
 
 // write sets the keys t:from to t:(to-1). For each it also increments one of seven counters.
@@ -145,7 +94,7 @@ func (c *nodeCluster) owners(id, what string, ok func(map[uint32]changefeed.Owne
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), testkit.Patience)
 	defer cancel()
-	for v := range c.store.Changefeeds().Watch(ctx) {
+	for v := range c.nodes.Meta().Changefeeds().Watch(ctx) {
 		if f := v.Feeds[id]; f != nil && ok(f.Owners) {
 			return
 		}
