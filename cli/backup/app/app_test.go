@@ -17,7 +17,7 @@ import (
 func command(t *testing.T, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	var out, errs bytes.Buffer
-	code = program.Run(t.Context(), New(strings.NewReader(""), &out, &errs), append([]string{"backup"}, args...))
+	code = program.Run(pairtest.Context(t), New(strings.NewReader(""), &out, &errs), append([]string{"backup"}, args...))
 	return code, out.String(), errs.String()
 }
 
@@ -159,12 +159,14 @@ func TestPrune(t *testing.T) {
 }
 
 func TestFormatRDB(t *testing.T) {
-	s := pairtest.NewSide(t, "dc-a", 2)
-	pairtest.MustSet(t, s, "users:1", "Ada")
-	dir := filepath.Join(t.TempDir(), "data")
-	code, stdout, stderr := command(t, "-lookup", s.GRPC, "-ns", "default", "-data_dir", dir, "--format", "rdb")
-	files, err := filepath.Glob(filepath.Join(dir, "all:*:default:.rdb"))
-	if code != 0 || err != nil || len(files) != 1 || !strings.Contains(stdout, ".json: 1 key, ") || stderr != "for redis-server: "+files[0]+"\n" {
-		t.Errorf("exit %d, %q, %v: %s%s", code, files, err, stdout, stderr)
-	}
+	pairtest.Bubble(t, func(t *testing.T) {
+		s := pairtest.NewSide(t, "dc-a", 2)
+		pairtest.MustSet(t, s, "users:1", "Ada")
+		dir := filepath.Join(t.TempDir(), "data")
+		code, stdout, stderr := command(t, "-lookup", s.GRPC, "-ns", "default", "-data_dir", dir, "--format", "rdb")
+		files, err := filepath.Glob(filepath.Join(dir, "all:*:default:.rdb"))
+		if code != 0 || err != nil || len(files) != 1 || !strings.Contains(stdout, ".json: 1 key, ") || stderr != "for redis-server: "+files[0]+"\n" {
+			t.Errorf("exit %d, %q, %v: %s%s", code, files, err, stdout, stderr)
+		}
+	})
 }

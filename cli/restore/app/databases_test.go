@@ -49,7 +49,7 @@ func allDatabases(t *testing.T, s *pairtest.Side, dir, archive string) (*dump.Op
 		Nodes: []string{s.GRPC}, Namespace: "default", Types: backupfmt.Types, Dir: dir, Say: func(string) {},
 		Now: time.Now, Archive: &backupfmt.Archive{URI: archive, Changefeed: "archive"}, Databases: []dump.Database{},
 	}
-	top, err := s.Peer.Topology(t.Context(), "default")
+	top, err := s.Peer.Topology(pairtest.Context(t), "default")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +76,7 @@ func archiveDatabase(t *testing.T, s *pairtest.Side, number int, folder, from st
 		SinkURI: "file://" + folder, Heartbeat: changefeed.Duration(changefeed.MinHeartbeat),
 	}
 	spec.SetDefaults()
-	if _, err := feeds.Create(t.Context(), spec); err != nil {
+	if _, err := feeds.Create(pairtest.Context(t), spec); err != nil {
 		t.Fatal(err)
 	}
 	testkit.Await(t, "the archive to begin", func() error {

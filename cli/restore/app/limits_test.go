@@ -13,10 +13,12 @@ import (
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/test/pairtest"
+	"github.com/zankv/zankv/cli/test/pairtest/realpair"
 	"github.com/zankv/zankv/cli/test/restoretest"
 )
 
 func TestExtremes(t *testing.T) {
+	realpair.Use(t)
 	s := pairtest.NewSide(t, "dc-a", 1)
 	from := func(path string, args ...string) []string {
 		return append([]string{"-lookup", s.GRPC, "-qps", "0", "-data", path}, args...)

@@ -11,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/test/pairtest"
+	"github.com/zankv/zankv/cli/test/pairtest/realpair"
 	"github.com/zankv/zankv/cli/test/restoretest"
 	repair "github.com/zankv/zankv/cli/zankv-repair/app"
 )
@@ -102,6 +103,7 @@ func runRepair(t *testing.T, line string, code int, want string) {
 
 func TestRebuiltFromBackup(t *testing.T) {
 	t.Parallel()
+	realpair.Use(t)
 	live, data := lastNight(t)
 	// Without a link, these leave no tombstones.
 	write(t, live, 0, "SET balance 50, DEL gone, PERSIST session, HDEL h b, LPOP l, XADD x 2-1 f v,"+

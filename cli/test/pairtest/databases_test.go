@@ -15,7 +15,6 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/client/replaypb"
-	"github.com/zankv/zankv/cluster/local"
 	"github.com/zankv/zankv/replay/syncer"
 )
 
@@ -77,7 +76,7 @@ func TestDatabasesAreCarried(t *testing.T) {
 		t.Fatal(err)
 	}
 	run(t, syncer.Options{
-		Source: []string{a.GRPC}, Target: []string{b.GRPC}, Namespaces: []string{local.Namespace}, NormalInit: true,
+		Source: []string{a.GRPC}, Target: []string{b.GRPC}, Namespaces: []string{Namespace}, NormalInit: true,
 	})
 	troubled := map[string]*syncer.Syncer{}
 	for reason, top := range map[string]*replaypb.TopologyResponse{
@@ -119,10 +118,10 @@ func TestDatabasesAreCarried(t *testing.T) {
 		})
 	}
 	for want, err := range map[string]error{
-		"want 1 to 15":  b.Peer.OpenDatabase(t.Context(), local.Namespace, 16),
+		"want 1 to 15":  b.Peer.OpenDatabase(t.Context(), Namespace, 16),
 		"no namespace":  b.Peer.OpenDatabase(t.Context(), "none", 1),
 		"is a database": b.Peer.OpenDatabase(t.Context(), "default_db1", 1),
-		"<nil>":         b.Peer.OpenDatabase(t.Context(), local.Namespace, 1),
+		"<nil>":         b.Peer.OpenDatabase(t.Context(), Namespace, 1),
 	} {
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("OpenDatabase: got %v, want %q", err, want)

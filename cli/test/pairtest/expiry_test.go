@@ -8,13 +8,13 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
-	"github.com/zankv/zankv/cluster/local"
+	"github.com/zankv/zankv/cli/test/virtual"
 )
 
 // A database inherits local_deletion. Readers that need each removal are refused by name.
 func TestLocalDeletion(t *testing.T) {
 	t.Parallel()
-	s := NewSide(t, "dc-a", 1, func(o *local.Options) { o.ExpirationPolicy = "local_deletion" })
+	s := NewSide(t, "dc-a", 1, func(c *virtual.Cluster) { c.Expiration = "local_deletion" })
 	db := selected(t, s, 1)
 	for _, args := range [][]any{{"set", "gone", "v", "px", 1}, {"set", "stays", "v", "ex", 9000}} {
 		if err := db.Client.Do(t.Context(), args...).Err(); err != nil {
@@ -43,8 +43,8 @@ func TestLocalDeletion(t *testing.T) {
 		return err
 	}
 	for what, err := range map[string]error{
-		"records of state":          states(local.Namespace),
-		"those of a database":       states(local.Namespace + "_db1"),
+		"records of state":          states(Namespace),
+		"those of a database":       states(Namespace + "_db1"),
 		"notifications of expiries": s.Client.ConfigSet(t.Context(), "notify-keyspace-events", "Ex").Err(),
 		"PSYNC":                     s.Client.Do(t.Context(), "psync", "?", "-1").Err(),
 	} {

@@ -1,5 +1,8 @@
-// Package pairtest runs two real clusters in one process, for tests of the replication between
-// them.
+// Package pairtest runs clusters of one node in a test's process, for tests of the tools and of replication.
+//
+// The clusters are those of package virtual. Run a test in a [Bubble], and give [Context] to all that connects. Outside
+// of one, the clusters listen on loopback, where other processes reach them. Package realpair has clusters with etcd
+// and RocksDB, for one test of each command.
 //
 //zankv:test system
 package pairtest
@@ -7,71 +10,18 @@ package pairtest
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
-	"github.com/redis/go-redis/v9"
+	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cli/internal/client"
-	"github.com/zankv/zankv/cluster/local"
 	"github.com/zankv/zankv/cluster/peer/equal"
-	"github.com/zankv/zankv/cluster/store"
 	"github.com/zankv/zankv/replay/syncer"
 )
-
-// Side is one of two real clusters.
-type Side struct {
-	ID     string
-	GRPC   string
-	Client *redis.Client // bound to the namespace
-	Peer   *client.Cluster
-	Stop   func() // stops the cluster; further calls do nothing
-
-	cut  store.Partitioning
-	etcd string
-}
-
-// NewSide starts a cluster of one node. changes may alter its options.
-func NewSide(t testing.TB, id string, partitions int, changes ...func(*local.Options)) *Side {
-	t.Helper()
-	o := local.Options{
-		ClusterID: id, DataDir: t.TempDir(), Nodes: 1, Partitions: partitions, Replicas: 1, FreePorts: true, Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true,
-	}
-	for _, change := range changes {
-		change(&o)
-	}
-	c, err := local.Start(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	at := c.Addresses()[0]
-	s := &Side{ID: id, GRPC: at.GRPC, Peer: client.Dial([]string{at.GRPC})}
-	s.etcd = c.EtcdEndpoint()
-	s.cut = store.Partitioning{Partitions: uint32(partitions)}
-	s.Client = redis.NewClient(&redis.Options{Addr: at.Redis, Username: local.Namespace, Password: "none", Protocol: 2, DisableIdentity: true, MaxRetries: -1, ReadTimeout: time.Minute})
-	s.Stop = sync.OnceFunc(func() {
-		s.Client.Close()
-		s.Peer.Close()
-		if err := c.Close(); err != nil {
-			t.Errorf("%s: %v", id, err)
-		}
-	})
-	t.Cleanup(s.Stop)
-	return s
-}
-
-// SetClosed forbids or allows clients to write to the cluster.
-func (s *Side) SetClosed(t testing.TB, closed bool) {
-	t.Helper()
-	if _, err := s.Peer.SetRole(t.Context(), local.Namespace, closed); err != nil {
-		t.Fatal(err)
-	}
-}
 
 // Pair is two clusters with replication positions for each other. Clients write to A, and B is
 // closed to them.
@@ -114,7 +64,7 @@ func adopt(t testing.TB, from, to *Side, o equal.AdoptOptions) {
 		t.Fatal(err)
 	}
 	defer target.Close()
-	if _, err := equal.Adopt(t.Context(), source, target, local.Namespace, o); err != nil {
+	if _, err := equal.Adopt(Context(t), source, target, Namespace, o); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -129,11 +79,13 @@ func Carry(t testing.TB, from, to *Side) (stop func()) {
 // Sync is Carry for a source and a target that are each a gRPC address or a kafka:// URI.
 func Sync(t testing.TB, source, target string) (stop func()) {
 	t.Helper()
-	s, err := syncer.Open(t.Context(), syncer.Options{Source: []string{source}, Target: []string{target}})
+	s, err := syncer.Open(Context(t), syncer.Options{
+		Source: []string{source}, Target: []string{target}, Dial: []grpc.DialOption{direct.Network(Context(t)).Option()},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(context.WithoutCancel(Context(t)))
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()
 	stop = sync.OnceFunc(func() {

@@ -13,7 +13,6 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cli/test/restoretest"
-	"github.com/zankv/zankv/cluster/local"
 )
 
 // follower starts a redis-server that follows a namespace as Redis 7.0. log returns what it has logged.
@@ -21,7 +20,7 @@ func follower(t *testing.T, ours *redis.Client) (replica *redis.Client, log func
 	host, port, _ := net.SplitHostPort(ours.Options().Addr)
 	dir := t.TempDir()
 	replica = restoretest.Redis(t, dir, "--logfile", filepath.Join(dir, "log"), "--replica-announce-ip", "redis7.0",
-		"--masteruser", local.Namespace, "--masterauth", "none", "--replicaof", host+" "+port)
+		"--masteruser", pairtest.Namespace, "--masterauth", "none", "--replicaof", host+" "+port)
 	return replica, func() string {
 		text, _ := os.ReadFile(filepath.Join(dir, "log"))
 		return string(text)

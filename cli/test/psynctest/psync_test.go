@@ -16,7 +16,6 @@ import (
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cli/test/processes"
 	"github.com/zankv/zankv/cli/test/restoretest"
-	"github.com/zankv/zankv/cluster/local"
 )
 
 // Redis gets a namespace's content as a file, and as a replica.
@@ -53,7 +52,7 @@ XACKDEL q h ACKED IDS 1 3|XACKDEL q g DELREF IDS 2 1 6`
 func checkChanges(t *testing.T, r *rand.Rand, ours *redis.Client, host, port string) {
 	loadLibrary(t, ours, "copied", "moves", 1)
 	replica := restoretest.Redis(t, t.TempDir(),
-		"--masteruser", local.Namespace, "--masterauth", "none", "--replicaof", host+" "+port)
+		"--masteruser", pairtest.Namespace, "--masterauth", "none", "--replicaof", host+" "+port)
 	testkit.Eventually(t, "the full sync", func() bool {
 		return strings.Contains(replica.Info(t.Context(), "replication").Val(), "master_link_status:up")
 	})
@@ -101,7 +100,7 @@ func removeLargeGroup(t *testing.T, ours *redis.Client) {
 func checkFile(t *testing.T, ours *redis.Client, host, port string) {
 	path := filepath.Join(t.TempDir(), "dump.rdb")
 	_, err := processes.Output(t.Context(), "redis-cli", "-h", host, "-p", port,
-		"--user", local.Namespace, "--pass", "none", "--no-auth-warning", "--rdb", path)
+		"--user", pairtest.Namespace, "--pass", "none", "--no-auth-warning", "--rdb", path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,7 +181,7 @@ func TestFileOfFunctionsHasNoKeys(t *testing.T) {
 	if err := errors.Join(err, ours.MSet(ctx, "a", 1, "b", 2).Err(), ours.FunctionLoad(ctx, code).Err()); err != nil {
 		t.Fatal(err)
 	}
-	_, err = processes.Output(ctx, "redis-cli", "-h", host, "-p", port, "--user", local.Namespace, "--pass", "none",
+	_, err = processes.Output(ctx, "redis-cli", "-h", host, "-p", port, "--user", pairtest.Namespace, "--pass", "none",
 		"--functions-rdb", filepath.Join(dir, "functions.rdb"))
 	if err != nil {
 		t.Fatal(err)

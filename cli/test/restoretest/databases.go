@@ -11,7 +11,7 @@ import (
 func Select(t *testing.T, c *redis.Client, number int) *redis.Client {
 	o := c.Options()
 	selected := redis.NewClient(&redis.Options{
-		Addr: o.Addr, Username: o.Username, Password: o.Password, DB: number,
+		Addr: o.Addr, Username: o.Username, Password: o.Password, DB: number, Dialer: o.Dialer,
 		Protocol: 2, DisableIdentity: true, MaxRetries: -1, ReadTimeout: time.Minute,
 	})
 	t.Cleanup(func() { selected.Close() })

@@ -12,6 +12,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/pairtest"
+	"github.com/zankv/zankv/cli/test/pairtest/realpair"
 )
 
 func do(t *testing.T, s *pairtest.Side, words string) string {
@@ -62,6 +63,7 @@ func parted(t *testing.T) *pairtest.Pair {
 // gone.
 func TestApplyLost(t *testing.T) {
 	t.Parallel()
+	realpair.Use(t)
 	w := parted(t)
 	at := " --cluster " + w.A.GRPC
 	for key, look := range map[string]string{"users:1": "get users:1", "users:2": "hget users:2 name"} {
@@ -92,29 +94,31 @@ func TestApplyDiverged(t *testing.T) {
 	for _, side := range []string{"here", "there"} {
 		t.Run(side, func(t *testing.T) {
 			t.Parallel()
-			w := parted(t)
-			var row map[string]any
-			for _, s := range []*pairtest.Side{w.A, w.B} {
-				testkit.Eventually(t, "tags has diverged in "+s.ID, func() bool { row = rowOf(t, s, "tags", "--diverged"); return row != nil })
-			}
-			row = rowOf(t, w.A, "tags", "--diverged")
-			words := "conflicts apply --json --side " + side + " --cluster " + w.A.GRPC + " " + row["id"].(string)
-			if side == "there" {
-				if r := command(t, words+" --force"); r.code != 3 || !strings.Contains(r.stderr, "--other") {
-					t.Errorf("%+v", r)
+			pairtest.Bubble(t, func(t *testing.T) {
+				w := parted(t)
+				var row map[string]any
+				for _, s := range []*pairtest.Side{w.A, w.B} {
+					testkit.Eventually(t, "tags has diverged in "+s.ID, func() bool { row = rowOf(t, s, "tags", "--diverged"); return row != nil })
 				}
-				if r := command(t, words+" --force --other "+w.A.GRPC); r.code != 2 || !strings.Contains(r.stderr, "came from dc-b") {
-					t.Errorf("%+v", r)
+				row = rowOf(t, w.A, "tags", "--diverged")
+				words := "conflicts apply --json --side " + side + " --cluster " + w.A.GRPC + " " + row["id"].(string)
+				if side == "there" {
+					if r := command(t, words+" --force"); r.code != 3 || !strings.Contains(r.stderr, "--other") {
+						t.Errorf("%+v", r)
+					}
+					if r := command(t, words+" --force --other "+w.A.GRPC); r.code != 2 || !strings.Contains(r.stderr, "came from dc-b") {
+						t.Errorf("%+v", r)
+					}
+					words += " --other " + w.B.GRPC
 				}
-				words += " --other " + w.B.GRPC
-			}
-			if got := must(t, words); !strings.Contains(got, `"RESTORE","tags","0"`) || !strings.Contains(got, `"written":true`) {
-				t.Error(got)
-			}
-			want := map[string]string{"here": "[from-dc-a]", "there": "[from-dc-b]"}[side]
-			for _, s := range []*pairtest.Side{w.A, w.B} {
-				testkit.Eventually(t, "tags is repaired in "+s.ID, func() bool { return do(t, s, "lrange tags 0 -1") == want && rowOf(t, s, "tags", "--diverged") == nil })
-			}
+				if got := must(t, words); !strings.Contains(got, `"RESTORE","tags","0"`) || !strings.Contains(got, `"written":true`) {
+					t.Error(got)
+				}
+				want := map[string]string{"here": "[from-dc-a]", "there": "[from-dc-b]"}[side]
+				for _, s := range []*pairtest.Side{w.A, w.B} {
+					testkit.Eventually(t, "tags is repaired in "+s.ID, func() bool { return do(t, s, "lrange tags 0 -1") == want && rowOf(t, s, "tags", "--diverged") == nil })
+				}
+			})
 		})
 	}
 }
@@ -122,6 +126,7 @@ func TestApplyDiverged(t *testing.T) {
 // switchover and failover obey their flags, and print JSON with --json.
 func TestSwitchCommands(t *testing.T) {
 	t.Parallel()
+	realpair.Use(t)
 	w := pairtest.New(t)
 	pairtest.Carry(t, w.A, w.B)
 	do(t, w.A, "set k 1")

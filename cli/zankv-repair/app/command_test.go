@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"os/signal"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/urfave/cli/v2"
@@ -14,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/program"
+	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cli/test/peerstest"
 	"github.com/zankv/zankv/conflict"
 )
@@ -30,7 +33,7 @@ func command(t *testing.T, words string, more ...string) result {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
 	args := append(append([]string{"zankv-repair"}, strings.Fields(words)...), more...)
-	code := program.Run(t.Context(), New(strings.NewReader(""), &stdout, &stderr), args)
+	code := program.Run(pairtest.Context(t), New(strings.NewReader(""), &stdout, &stderr), args)
 	return result{code, stdout.String(), stderr.String()}
 }
 
@@ -44,6 +47,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	defer os.RemoveAll(dir)
+	signal.Ignore(syscall.SIGHUP) // otherwise switchover waits for it, which a bubble can't do
 	testkit.MostlyWaiting()
 	m.Run()
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/pairtest"
+	"github.com/zankv/zankv/cli/test/pairtest/realpair"
 )
 
 // differing are commands that two clusters run with their own ID and number N. They leave a key of
@@ -44,6 +45,7 @@ const strange = "\x00\n# \"take A\" \xff\u202e\\"
 // A plan makes two clusters equal, and its undo file brings back what was overwritten.
 func TestDiffAndApply(t *testing.T) {
 	t.Parallel()
+	realpair.Use(t)
 	w, between := differ(t)
 	plan := filepath.Join(t.TempDir(), "plan.txt")
 	r := command(t, "diff --prefer A --prefer /list=B --prefer v=leave --plan "+plan+between)
@@ -121,58 +123,62 @@ func TestBadPlan(t *testing.T) {
 // One syncer is enough to mend keys that the other cluster's clients wrote.
 func TestApplyOneWay(t *testing.T) {
 	t.Parallel()
-	w := pairtest.New(t)
-	pairtest.Adopt(t, w.B, w.A)
-	w.B.SetClosed(t, false)
-	for _, s := range []*pairtest.Side{w.B, w.A} {
-		do(t, s, "rpush l:1 "+s.ID)
-		do(t, s, "set s:1 "+s.ID)
-	}
-	do(t, w.B, "set only-b 1")
-	w.B.SetClosed(t, true)
-	pairtest.AdoptDiffering(t, w.A, w.B)
-	pairtest.Carry(t, w.A, w.B)
-	plan := filepath.Join(t.TempDir(), "plan")
-	between := " --a " + w.A.GRPC + " --b " + w.B.GRPC
-	if r := command(t, "diff --prefer B --plan "+plan+between); r.code != 1 || !strings.Contains(r.stderr, "3 differences") {
-		t.Fatalf("%+v", r)
-	}
-	if r := command(t, "apply --no-confirm "+plan); r.code != 0 || !strings.Contains(r.stdout, "3 keys written") {
-		t.Fatalf("%+v", r)
-	}
-	if r := command(t, "diff"+between); r.code != 0 {
-		t.Errorf("%+v", r)
-	}
-	if got := do(t, w.A, "lrange l:1 0 -1"); got != "[dc-b]" {
-		t.Error(got)
-	}
+	pairtest.Bubble(t, func(t *testing.T) {
+		w := pairtest.New(t)
+		pairtest.Adopt(t, w.B, w.A)
+		w.B.SetClosed(t, false)
+		for _, s := range []*pairtest.Side{w.B, w.A} {
+			do(t, s, "rpush l:1 "+s.ID)
+			do(t, s, "set s:1 "+s.ID)
+		}
+		do(t, w.B, "set only-b 1")
+		w.B.SetClosed(t, true)
+		pairtest.AdoptDiffering(t, w.A, w.B)
+		pairtest.Carry(t, w.A, w.B)
+		plan := filepath.Join(t.TempDir(), "plan")
+		between := " --a " + w.A.GRPC + " --b " + w.B.GRPC
+		if r := command(t, "diff --prefer B --plan "+plan+between); r.code != 1 || !strings.Contains(r.stderr, "3 differences") {
+			t.Fatalf("%+v", r)
+		}
+		if r := command(t, "apply --no-confirm "+plan); r.code != 0 || !strings.Contains(r.stdout, "3 keys written") {
+			t.Fatalf("%+v", r)
+		}
+		if r := command(t, "diff"+between); r.code != 0 {
+			t.Errorf("%+v", r)
+		}
+		if got := do(t, w.A, "lrange l:1 0 -1"); got != "[dc-b]" {
+			t.Error(got)
+		}
+	})
 }
 
 // Clusters that don't answer, or aren't those of the plan, end apply before it writes an undo file.
 func TestApplyElsewhere(t *testing.T) {
 	t.Parallel()
-	s := pairtest.NewSide(t, "dc-c", 1)
-	plan := filepath.Join(t.TempDir(), "plan")
-	if err := os.WriteFile(plan, []byte("zankv-plan 1\nnamespace \"default\"\nA \"dc-a\" \"127.0.0.1:1\"\nB \"dc-b\" \"127.0.0.1:1\"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	other := pairtest.NewSide(t, "dc-b", 1)
-	strangers := filepath.Join(t.TempDir(), "strangers") // clusters that don't replicate
-	do(t, s, "set k 1")
-	if r := command(t, "diff --plan "+strangers+" --a "+s.GRPC+" --b "+other.GRPC); r.code != 1 {
-		t.Fatalf("%+v", r)
-	}
-	if r := command(t, "apply --no-confirm "+strangers); r.code != 3 || !strings.Contains(r.stderr, "zankv-cdc sync") {
-		t.Errorf("%+v", r)
-	}
-	for words, code := range map[string]int{"": 5, " --a " + s.GRPC: 2, " --a " + s.GRPC + " --through C": 2} {
-		if r := command(t, "apply --no-confirm "+plan+words); r.code != code {
-			t.Errorf("%s: %+v, want exit code %d", words, r, code)
+	pairtest.Bubble(t, func(t *testing.T) {
+		s := pairtest.NewSide(t, "dc-c", 1)
+		plan := filepath.Join(t.TempDir(), "plan")
+		if err := os.WriteFile(plan, []byte("zankv-plan 1\nnamespace \"default\"\nA \"dc-a\" \"127.0.0.1:1\"\nB \"dc-b\" \"127.0.0.1:1\"\n"), 0o600); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if _, err := os.Stat(plan + ".undo"); err == nil {
-		t.Error("there is an undo file")
-	}
+		other := pairtest.NewSide(t, "dc-b", 1)
+		strangers := filepath.Join(t.TempDir(), "strangers") // clusters that don't replicate
+		do(t, s, "set k 1")
+		if r := command(t, "diff --plan "+strangers+" --a "+s.GRPC+" --b "+other.GRPC); r.code != 1 {
+			t.Fatalf("%+v", r)
+		}
+		if r := command(t, "apply --no-confirm "+strangers); r.code != 3 || !strings.Contains(r.stderr, "zankv-cdc sync") {
+			t.Errorf("%+v", r)
+		}
+		for words, code := range map[string]int{"": 5, " --a " + s.GRPC: 2, " --a " + s.GRPC + " --through C": 2} {
+			if r := command(t, "apply --no-confirm "+plan+words); r.code != code {
+				t.Errorf("%s: %+v, want exit code %d", words, r, code)
+			}
+		}
+		if _, err := os.Stat(plan + ".undo"); err == nil {
+			t.Error("there is an undo file")
+		}
+	})
 }
 
 // Nodes of an older version can't compare contents, and the error says what to do.
@@ -190,61 +196,65 @@ func TestDiffOldNodes(t *testing.T) {
 // switch.
 func TestDiffSince(t *testing.T) {
 	t.Parallel()
-	w, between := differ(t)
-	place := func() string {
-		places, err := w.A.Peer.Places(t.Context(), "default")
-		if err != nil {
-			t.Fatal(err)
+	pairtest.Bubble(t, func(t *testing.T) {
+		w, between := differ(t)
+		place := func() string {
+			places, err := w.A.Peer.Places(pairtest.Context(t), "default")
+			if err != nil {
+				t.Fatal(err)
+			}
+			return fmt.Sprintf("0=%d-%d,1=%d-%d", places[0].Applied.Term, places[0].Applied.Index, places[1].Applied.Term, places[1].Applied.Index)
 		}
-		return fmt.Sprintf("0=%d-%d,1=%d-%d", places[0].Applied.Term, places[0].Applied.Index, places[1].Applied.Term, places[1].Applied.Index)
-	}
-	for _, since := range []string{"last-switch", "1h", "0=1-1,1=1-1"} {
-		if r := command(t, "diff --since "+since+between); r.code != 1 || strings.Count(r.stdout, "\n") != 10 {
-			t.Errorf("%s: %+v", since, r)
+		for _, since := range []string{"last-switch", "1h", "0=1-1,1=1-1"} {
+			if r := command(t, "diff --since "+since+between); r.code != 1 || strings.Count(r.stdout, "\n") != 10 {
+				t.Errorf("%s: %+v", since, r)
+			}
 		}
-	}
-	do(t, w.A, "set between 1")
-	do(t, w.A, "set {b}etween 1")
-	do(t, w.A, "set {c}etween 1")
-	now, at := time.Now().UTC().Format(time.RFC3339Nano), place()
-	for _, since := range []string{now, at} {
-		if r := command(t, "diff --since "+since+between); r.code != 0 || r.stdout != "" {
-			t.Errorf("%s: %+v", since, r)
+		do(t, w.A, "set between 1")
+		do(t, w.A, "set {b}etween 1")
+		do(t, w.A, "set {c}etween 1")
+		now, at := time.Now().UTC().Format(time.RFC3339Nano), place()
+		for _, since := range []string{now, at} {
+			if r := command(t, "diff --since "+since+between); r.code != 0 || r.stdout != "" {
+				t.Errorf("%s: %+v", since, r)
+			}
 		}
-	}
-	for since, want := range map[string]string{"2-4": "belongs to one partition", "0=2-4,7=2-4": "no partition 7", "soon": "no time"} {
-		if r := command(t, "diff --since "+since+between); r.code != 2 || !strings.Contains(r.stderr, want) {
-			t.Errorf("%s: %+v", since, r)
+		for since, want := range map[string]string{"2-4": "belongs to one partition", "0=2-4,7=2-4": "no partition 7", "soon": "no time"} {
+			if r := command(t, "diff --since "+since+between); r.code != 2 || !strings.Contains(r.stderr, want) {
+				t.Errorf("%s: %+v", since, r)
+			}
 		}
-	}
+	})
 }
 
 // A difference names the places of the last writes as the conflict log does, and says that the key
 // has diverged.
 func TestDiffDetails(t *testing.T) {
 	t.Parallel()
-	w := parted(t)
-	want := map[string]string{}
-	for _, s := range []*pairtest.Side{w.A, w.B} {
-		testkit.Eventually(t, "tags has diverged in "+s.ID, func() bool {
-			row := rowOf(t, s, "tags", "--diverged")
-			if row == nil {
-				return false
-			}
-			last := row["last"].(map[string]any)
-			want[last["cluster"].(string)] = fmt.Sprintf("%s/%v %s", last["cluster"], last["partition"], last["position"])
-			return true
-		})
-	}
-	r := command(t, "diff --json --a "+w.A.GRPC+" --b "+w.B.GRPC)
-	var d struct {
-		Key, Conflict string
-		A, B          struct{ Position string }
-	}
-	if err := json.Unmarshal([]byte(r.stdout), &d); err != nil {
-		t.Fatalf("%v: %+v", err, r)
-	}
-	if d.Key != "tags" || d.Conflict != "diverged" || d.A.Position != want["dc-a"] || d.B.Position != want["dc-b"] {
-		t.Errorf("%+v, want the places %v", d, want)
-	}
+	pairtest.Bubble(t, func(t *testing.T) {
+		w := parted(t)
+		want := map[string]string{}
+		for _, s := range []*pairtest.Side{w.A, w.B} {
+			testkit.Eventually(t, "tags has diverged in "+s.ID, func() bool {
+				row := rowOf(t, s, "tags", "--diverged")
+				if row == nil {
+					return false
+				}
+				last := row["last"].(map[string]any)
+				want[last["cluster"].(string)] = fmt.Sprintf("%s/%v %s", last["cluster"], last["partition"], last["position"])
+				return true
+			})
+		}
+		r := command(t, "diff --json --a "+w.A.GRPC+" --b "+w.B.GRPC)
+		var d struct {
+			Key, Conflict string
+			A, B          struct{ Position string }
+		}
+		if err := json.Unmarshal([]byte(r.stdout), &d); err != nil {
+			t.Fatalf("%v: %+v", err, r)
+		}
+		if d.Key != "tags" || d.Conflict != "diverged" || d.A.Position != want["dc-a"] || d.B.Position != want["dc-b"] {
+			t.Errorf("%+v, want the places %v", d, want)
+		}
+	})
 }

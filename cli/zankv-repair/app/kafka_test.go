@@ -26,17 +26,17 @@ func examine(t *testing.T, s *pairtest.Side) (now, late doctor.Report) {
 		t.Fatal(err)
 	}
 	defer service.Close()
-	all, err := service.List(t.Context(), "")
+	all, err := service.List(pairtest.Context(t), "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	nodes := client.Dial([]string{s.GRPC})
 	defer nodes.Close()
-	now = doctor.Run(t.Context(), nodes, all, time.Now)
+	now = doctor.Run(pairtest.Context(t), nodes, all, time.Now)
 	late = now
 	late.Findings = slices.Clone(now.Findings)
-	now.Links(t.Context(), nodes, all, time.Now(), client.Dial)
-	late.Links(t.Context(), nodes, all, time.Now().Add(time.Hour), client.Dial)
+	now.Links(pairtest.Context(t), nodes, all, time.Now(), client.Dial)
+	late.Links(pairtest.Context(t), nodes, all, time.Now().Add(time.Hour), client.Dial)
 	return now, late
 }
 

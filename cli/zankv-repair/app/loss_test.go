@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cli/test/pairtest"
+	"github.com/zankv/zankv/cli/test/pairtest/realpair"
 	"github.com/zankv/zankv/cluster/peer/equal"
 )
 
@@ -47,6 +48,7 @@ func losing(t *testing.T) *pairtest.Pair {
 // With --replay the survivor gets the writes of the keys that nobody has written there since.
 func TestLoss(t *testing.T) {
 	t.Parallel()
+	realpair.Use(t)
 	w := losing(t)
 	file := filepath.Join(t.TempDir(), "unsent")
 	from, survivor := " --cluster "+w.A.GRPC, " --survivor "+w.B.GRPC
@@ -110,6 +112,7 @@ func TestLoss(t *testing.T) {
 // have equal checksums. What the survivor's clients wrote is there.
 func TestAfterFailure(t *testing.T) {
 	t.Parallel()
+	realpair.Use(t)
 	w := losing(t)
 	between := " --a " + w.A.GRPC + " --b " + w.B.GRPC
 	if r := command(t, "loss --replay --no-confirm --cluster "+w.A.GRPC+" --survivor "+w.B.GRPC); r.code != 1 || !strings.Contains(r.stdout, "sent the writes of 10 keys") {

@@ -16,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/repair/status"
 	"github.com/zankv/zankv/cli/internal/repair/switchover"
 	"github.com/zankv/zankv/cli/test/pairtest"
+	"github.com/zankv/zankv/cli/test/pairtest/realpair"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/placedriver/console"
 )
@@ -41,8 +42,8 @@ func killedBefore(t *testing.T, from, to *pairtest.Side, action primaries.Action
 	t.Helper()
 	for _, name := range names {
 		testkit.Await(t, "the calls of a switch", func() error {
-			a, err := from.Peer.Sides(t.Context(), []string{name}, 0)
-			b, unread := to.Peer.Sides(t.Context(), []string{name}, 0)
+			a, err := from.Peer.Sides(pairtest.Context(t), []string{name}, 0)
+			b, unread := to.Peer.Sides(pairtest.Context(t), []string{name}, 0)
 			if err = cmp.Or(err, unread); err != nil {
 				return err
 			}
@@ -53,7 +54,7 @@ func killedBefore(t *testing.T, from, to *pairtest.Side, action primaries.Action
 			} else if s.Action == primaries.Accept {
 				at = to
 			}
-			_, err = at.Peer.Switch(t.Context(), map[string]nodeapi.Switch{name: {Call: s.Call}})
+			_, err = at.Peer.Switch(pairtest.Context(t), map[string]nodeapi.Switch{name: {Call: s.Call}})
 			return cmp.Or(err, fmt.Errorf("the step was %+v", s))
 		})
 	}
@@ -93,12 +94,12 @@ func troubled(t *testing.T, problem string, in *pairtest.Side, others ...*pairte
 		return strings.Contains(v.Problem, problem)
 	})
 	testkit.Await(t, "doctor in "+in.ID, func() error {
-		report, err := doctor.Exam{Nodes: []string{in.GRPC}}.Run(t.Context())
+		report, err := doctor.Exam{Nodes: []string{in.GRPC}}.Run(pairtest.Context(t))
 		if !slices.ContainsFunc(report.Findings,
 			func(f doctor.Finding) bool { return f.Reason == v.Problem && !f.Note }) {
 			return fmt.Errorf("%+v, %v", report, err)
 		}
-		problems, err := doctor.ForConsole{}.WithPeers(t.Context(), nil).Problems(t.Context(), []string{in.GRPC}, nil)
+		problems, err := doctor.ForConsole{}.WithPeers(pairtest.Context(t), nil).Problems(pairtest.Context(t), []string{in.GRPC}, nil)
 		if !slices.ContainsFunc(problems, func(p console.Problem) bool { return p.Reason == v.Problem && p.Serious }) {
 			return fmt.Errorf("the console has %+v, %v", problems, err)
 		}
@@ -123,6 +124,7 @@ func follow(t *testing.T, line string) {
 // Whoever finds a switch under way can undo or finish it with the commands of status.
 func TestStatusNamesTheNextCommand(t *testing.T) {
 	t.Parallel()
+	realpair.Use(t)
 	a, b, _ := linked(t)
 	do(t, a, "set k 1")
 	killedBefore(t, a, b, primaries.Commit, "default")
@@ -158,31 +160,35 @@ func TestStatusNamesTheNextCommand(t *testing.T) {
 // A run that was killed is repeated after others have gone on. Its state file decides nothing.
 func TestRepeatedRunFollowsTheClusters(t *testing.T) {
 	t.Parallel()
-	a, b, _ := linked(t)
-	mine := elsewhere(t)
-	wantExit(t, switching(a, b)+mine, 0, "clients can write to dc-b")
-	wantExit(t, switching(a, b)+mine+" --abort", 3, "clients can already write to dc-b")
-	wantExit(t, switching(b, a)+elsewhere(t), 0, "clients can write to dc-a")
+	pairtest.Bubble(t, func(t *testing.T) {
+		a, b, _ := linked(t)
+		mine := elsewhere(t)
+		wantExit(t, switching(a, b)+mine, 0, "clients can write to dc-b")
+		wantExit(t, switching(a, b)+mine+" --abort", 3, "clients can already write to dc-b")
+		wantExit(t, switching(b, a)+elsewhere(t), 0, "clients can write to dc-a")
 
-	killedBefore(t, a, b, primaries.Commit, "default")
-	wantExit(t, switching(a, b)+mine, 0, "stop-writes  undone")
-	wantOpen(t, b, a)
-	wantExit(t, switching(a, b)+elsewhere(t), 0, "it was done before")
-	wantOpen(t, b, a)
+		killedBefore(t, a, b, primaries.Commit, "default")
+		wantExit(t, switching(a, b)+mine, 0, "stop-writes  undone")
+		wantOpen(t, b, a)
+		wantExit(t, switching(a, b)+elsewhere(t), 0, "it was done before")
+		wantOpen(t, b, a)
+	})
 }
 
 // The primary is cut off during a switch, and a failover follows. Nothing reopens it.
 func TestAbortAfterFailover(t *testing.T) {
 	t.Parallel()
-	w := pairtest.New(t)
-	killedBefore(t, w.A, w.B, primaries.Commit, "default")
-	wantExit(t, "failover --from-nodes 127.0.0.1:1 --to "+w.B.GRPC+elsewhere(t), 0, "clients can write to dc-b")
-	wantExit(t, "switchover --abort --from "+w.A.GRPC+" --to 127.0.0.1:1"+elsewhere(t), 3,
-		"dc-b doesn't answer, and may be open")
-	wantExit(t, switching(w.A, w.B)+elsewhere(t)+" --abort --force", 3, "clients can already write to dc-b")
-	wantOpen(t, w.B, w.A)
-	awaitStatus(t, "--clusters "+w.B.GRPC+","+w.A.GRPC, 1, func(s *status.Standing) bool { // dc-b has no link
-		return s.Namespaces[0].Primary == "dc-b" && s.Namespaces[0].Switch == nil
+	pairtest.Bubble(t, func(t *testing.T) {
+		w := pairtest.New(t)
+		killedBefore(t, w.A, w.B, primaries.Commit, "default")
+		wantExit(t, "failover --from-nodes 127.0.0.1:1 --to "+w.B.GRPC+elsewhere(t), 0, "clients can write to dc-b")
+		wantExit(t, "switchover --abort --from "+w.A.GRPC+" --to 127.0.0.1:1"+elsewhere(t), 3,
+			"dc-b doesn't answer, and may be open")
+		wantExit(t, switching(w.A, w.B)+elsewhere(t)+" --abort --force", 3, "clients can already write to dc-b")
+		wantOpen(t, w.B, w.A)
+		awaitStatus(t, "--clusters "+w.B.GRPC+","+w.A.GRPC, 1, func(s *status.Standing) bool { // dc-b has no link
+			return s.Namespaces[0].Primary == "dc-b" && s.Namespaces[0].Switch == nil
+		})
 	})
 }
 
@@ -190,96 +196,106 @@ func TestAbortAfterFailover(t *testing.T) {
 // operator asks for active-active.
 func TestTwoPrimaries(t *testing.T) {
 	t.Parallel()
-	w := pairtest.New(t)
-	pairtest.Carry(t, w.A, w.B)
-	wantExit(t, "failover --force --from-nodes 127.0.0.1:1 --to "+w.B.GRPC+elsewhere(t), 0, "clients can write to dc-b")
-	v := troubled(t, "clients can write to both dc-b and dc-a", w.A, w.B)
-	wantExit(t, switching(w.A, w.B)+elsewhere(t)+" --force", 3, v.Next)
-	follow(t, v.Next)
-	wantOpen(t, w.B, w.A)
+	pairtest.Bubble(t, func(t *testing.T) {
+		w := pairtest.New(t)
+		pairtest.Carry(t, w.A, w.B)
+		wantExit(t, "failover --force --from-nodes 127.0.0.1:1 --to "+w.B.GRPC+elsewhere(t), 0, "clients can write to dc-b")
+		v := troubled(t, "clients can write to both dc-b and dc-a", w.A, w.B)
+		wantExit(t, switching(w.A, w.B)+elsewhere(t)+" --force", 3, v.Next)
+		follow(t, v.Next)
+		wantOpen(t, w.B, w.A)
 
-	pairtest.Carry(t, w.B, w.A)
-	w.A.SetClosed(t, false)
-	both := "--clusters " + w.A.GRPC + "," + w.B.GRPC
-	awaitStatus(t, both, 0, func(s *status.Standing) bool {
-		return strings.Contains(s.Namespaces[0].Warning,
-			"opened by hand")
-	})
-	w.B.SetClosed(t, false)
-	awaitStatus(t, both, 0, func(s *status.Standing) bool {
-		return s.Namespaces[0].Warning == "" &&
-			len(s.Namespaces[0].Open) == 2
+		pairtest.Carry(t, w.B, w.A)
+		w.A.SetClosed(t, false)
+		both := "--clusters " + w.A.GRPC + "," + w.B.GRPC
+		awaitStatus(t, both, 0, func(s *status.Standing) bool {
+			return strings.Contains(s.Namespaces[0].Warning,
+				"opened by hand")
+		})
+		w.B.SetClosed(t, false)
+		awaitStatus(t, both, 0, func(s *status.Standing) bool {
+			return s.Namespaces[0].Warning == "" &&
+				len(s.Namespaces[0].Open) == 2
+		})
 	})
 }
 
 // A link without --settings brings the news of a failover, too. With --force, the tool closes the old primary.
 func TestOldPrimaryIsClosed(t *testing.T) {
 	t.Parallel()
-	a, b, _ := linked(t)
-	wantExit(t, "failover --force --from-nodes 127.0.0.1:1 --to "+b.GRPC+elsewhere(t), 0, "")
-	testkit.Eventually(t, "dc-a closes", func() bool { return pairtest.ClosedTo(t, a) })
+	pairtest.Bubble(t, func(t *testing.T) {
+		a, b, _ := linked(t)
+		wantExit(t, "failover --force --from-nodes 127.0.0.1:1 --to "+b.GRPC+elsewhere(t), 0, "")
+		testkit.Eventually(t, "dc-a closes", func() bool { return pairtest.ClosedTo(t, a) })
 
-	w := pairtest.New(t)
-	wantExit(t, "failover --force --from-nodes "+w.A.GRPC+" --to "+w.B.GRPC+elsewhere(t), 0, "")
-	wantOpen(t, w.B, w.A)
+		w := pairtest.New(t)
+		wantExit(t, "failover --force --from-nodes "+w.A.GRPC+" --to "+w.B.GRPC+elsewhere(t), 0, "")
+		wantOpen(t, w.B, w.A)
+	})
 }
 
 func TestSwitchoverFromAStandby(t *testing.T) {
 	t.Parallel()
-	c, a, b := three(t)
-	pairtest.Carry(t, c, a)
-	pairtest.Carry(t, c, b)
-	pairtest.Carry(t, a, b)
-	pairtest.AllArrives(t, c, b)
-	pairtest.AllArrives(t, c, a)
-	wantExit(t, switching(a, b)+elsewhere(t), 3, "the primary may be "+c.ID)
-	pairtest.Carry(t, a, c)
-	testkit.Eventually(t, "the refusal names the primary", func() bool {
-		r := command(t, switching(a, b)+elsewhere(t)+" --force --dry-run")
-		return r.code == 3 && strings.Contains(r.stderr, "the primary is "+c.ID)
+	pairtest.Bubble(t, func(t *testing.T) {
+		c, a, b := three(t)
+		pairtest.Carry(t, c, a)
+		pairtest.Carry(t, c, b)
+		pairtest.Carry(t, a, b)
+		pairtest.AllArrives(t, c, b)
+		pairtest.AllArrives(t, c, a)
+		wantExit(t, switching(a, b)+elsewhere(t), 3, "the primary may be "+c.ID)
+		pairtest.Carry(t, a, c)
+		testkit.Eventually(t, "the refusal names the primary", func() bool {
+			r := command(t, switching(a, b)+elsewhere(t)+" --force --dry-run")
+			return r.code == 3 && strings.Contains(r.stderr, "the primary is "+c.ID)
+		})
+		wantOpen(t, c, a, b)
 	})
-	wantOpen(t, c, a, b)
 }
 
 // Keys that expire within seconds count as absent in a comparison. The switch waits for them all the same.
 func TestShortLivedKeysArrive(t *testing.T) {
 	t.Parallel()
-	a, b, stop := linked(t)
-	pairtest.AllArrives(t, a, b)
-	waited := false
-	err := switchover.Planned(t.Context(), switchover.Options{
-		From: a.Peer, To: b.Peer, File: filepath.Join(t.TempDir(), "state"), MaxLag: time.Minute,
-		Say: func(l switchover.Line) {
-			switch {
-			case l.Step == "check" && l.State == switchover.Done:
-				stop()
-				do(t, a, "set lock first ex 4")
-			case l.Step == "catch-up" && strings.Contains(l.Message, " left") && !waited:
-				waited = true
-				pairtest.Carry(t, a, b)
-			}
-		},
+	pairtest.Bubble(t, func(t *testing.T) {
+		a, b, stop := linked(t)
+		pairtest.AllArrives(t, a, b)
+		waited := false
+		err := switchover.Planned(pairtest.Context(t), switchover.Options{
+			From: a.Peer, To: b.Peer, File: filepath.Join(t.TempDir(), "state"), MaxLag: time.Minute,
+			Say: func(l switchover.Line) {
+				switch {
+				case l.Step == "check" && l.State == switchover.Done:
+					stop()
+					do(t, a, "set lock first ex 4")
+				case l.Step == "catch-up" && strings.Contains(l.Message, " left") && !waited:
+					waited = true
+					pairtest.Carry(t, a, b)
+				}
+			},
+		})
+		if err != nil || !waited {
+			t.Errorf("waited for the lock: %v, %v", waited, err)
+		}
 	})
-	if err != nil || !waited {
-		t.Errorf("waited for the lock: %v, %v", waited, err)
-	}
 }
 
 // Once one namespace is committed, the others of the same switch can only follow it.
 func TestSeveralNamespacesGoForward(t *testing.T) {
 	t.Parallel()
-	a, b := pairtest.NewSide(t, "dc-a", 1), pairtest.NewSide(t, "dc-b", 1)
-	a2, b2 := a.WithNamespace(t, "billing", ""), b.WithNamespace(t, "billing", "")
-	must(t, "close --nodes "+b.GRPC)
-	pairtest.Carry(t, a, b)
-	pairtest.MustSet(t, a2, "k", "1")
-	pairtest.Arrives(t, b2, "k", "1")
-	pairtest.AllArrives(t, a, b)
-	killedBefore(t, a, b, primaries.Commit, "default")
-	killedBefore(t, a, b, primaries.Accept, "billing")
-	v := troubled(t, "isn't finished", a, b)
-	wantExit(t, switching(a, b)+elsewhere(t)+" --abort", 3, v.Next)
-	wantExit(t, strings.TrimPrefix(v.Next, "zankv-repair ")+elsewhere(t), 0, "check        skipped")
-	wantOpen(t, b, a)
-	wantOpen(t, b2, a2)
+	pairtest.Bubble(t, func(t *testing.T) {
+		a, b := pairtest.NewSide(t, "dc-a", 1), pairtest.NewSide(t, "dc-b", 1)
+		a2, b2 := a.WithNamespace(t, "billing", ""), b.WithNamespace(t, "billing", "")
+		must(t, "close --nodes "+b.GRPC)
+		pairtest.Carry(t, a, b)
+		pairtest.MustSet(t, a2, "k", "1")
+		pairtest.Arrives(t, b2, "k", "1")
+		pairtest.AllArrives(t, a, b)
+		killedBefore(t, a, b, primaries.Commit, "default")
+		killedBefore(t, a, b, primaries.Accept, "billing")
+		v := troubled(t, "isn't finished", a, b)
+		wantExit(t, switching(a, b)+elsewhere(t)+" --abort", 3, v.Next)
+		wantExit(t, strings.TrimPrefix(v.Next, "zankv-repair ")+elsewhere(t), 0, "check        skipped")
+		wantOpen(t, b, a)
+		wantOpen(t, b2, a2)
+	})
 }

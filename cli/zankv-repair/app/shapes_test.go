@@ -1,8 +1,10 @@
 package app
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/http"
 	"regexp"
 	"slices"
@@ -10,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
@@ -57,11 +60,12 @@ func curl(t *testing.T, text string) {
 	if found == nil {
 		t.Fatalf("no command in %q", text)
 	}
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, found[1], nil)
+	req, err := http.NewRequestWithContext(pairtest.Context(t), http.MethodPost, found[1], nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	resp, err := new(http.Transport).RoundTrip(req)
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return direct.TCP(ctx, address) }
+	resp, err := (&http.Transport{DialContext: dial}).RoundTrip(req)
 	if err != nil || resp.StatusCode != http.StatusOK {
 		t.Fatalf("%s: %v, %v", found[1], resp, err)
 	}
@@ -70,7 +74,7 @@ func curl(t *testing.T, text string) {
 
 func forget(t *testing.T, in *pairtest.Side, other string) {
 	t.Helper()
-	top, err := in.Peer.Topology(t.Context(), "")
+	top, err := in.Peer.Topology(pairtest.Context(t), "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,59 +86,61 @@ func forget(t *testing.T, in *pairtest.Side, other string) {
 //zankv:test system
 func TestLossOfAnotherSurvivor(t *testing.T) {
 	t.Parallel()
-	a, b, c := three(t)
-	for _, words := range []string{"set k 1", "set gone 1", "rpush q 1", "set same 1"} {
-		do(t, a, words)
-	}
-	stopB, stopC := pairtest.Carry(t, a, b), pairtest.Carry(t, a, c)
-	if s := awaitStatus(t, "--clusters "+a.GRPC, 0, inStep(2)); len(s.Clusters) != 3 {
-		t.Errorf("status doesn't find the clusters that dc-a feeds: %+v", s)
-	}
-	do(t, a, "set same 2")
-	pairtest.Arrives(t, b, "same", "2")
-	stopB()
-	for _, words := range []string{"set k 2", "del gone", "rpush q 2"} {
-		do(t, a, words)
-	}
-	selected(t, a, 1, "set", "job", "paid")
-	testkit.Eventually(t, "dc-c has everything", func() bool {
-		return selected(t, c, 1, "get", "job") == "paid" && do(t, c, "llen q") == "2" && do(t, c, "exists gone") == "0" &&
-			do(t, c, "get k") == "2"
-	})
-	stopC()
-	a.Stop()
-
-	clusters := " --nodes " + c.GRPC + " --survivor " + b.GRPC
-	r := command(t, "status --clusters "+b.GRPC+","+c.GRPC)
-	if r.code != 5 || !strings.Contains(r.stderr, "not checked: cluster dc-a") ||
-		!strings.Contains(r.stdout, "zankv-repair loss"+clusters) {
-		t.Errorf("%+v", r)
-	}
-	file := t.TempDir() + "/unsent"
-	must(t, "export "+file+clusters)
-	fromFile := " --file " + file + " --survivor " + b.GRPC
-	lists := func(words string) {
-		t.Helper()
-		r := command(t, "loss --json"+words)
-		want := []string{"default/gone", "default/k", "default/q", "default_db1/job"}
-		if got := slices.Sorted(slices.Values(listedByLoss(t, r))); r.code != 1 || !slices.Equal(got, want) {
-			t.Errorf("loss%s: %+v", words, r)
+	pairtest.Bubble(t, func(t *testing.T) {
+		a, b, c := three(t)
+		for _, words := range []string{"set k 1", "set gone 1", "rpush q 1", "set same 1"} {
+			do(t, a, words)
 		}
-	}
-	lists(clusters)
-	lists(fromFile)
-	must(t, "loss --cluster "+b.GRPC+" --survivor "+c.GRPC)
-	forget(t, b, "dc-a")
-	lists(clusters)
+		stopB, stopC := pairtest.Carry(t, a, b), pairtest.Carry(t, a, c)
+		if s := awaitStatus(t, "--clusters "+a.GRPC, 0, inStep(2)); len(s.Clusters) != 3 {
+			t.Errorf("status doesn't find the clusters that dc-a feeds: %+v", s)
+		}
+		do(t, a, "set same 2")
+		pairtest.Arrives(t, b, "same", "2")
+		stopB()
+		for _, words := range []string{"set k 2", "del gone", "rpush q 2"} {
+			do(t, a, words)
+		}
+		selected(t, a, 1, "set", "job", "paid")
+		testkit.Eventually(t, "dc-c has everything", func() bool {
+			return selected(t, c, 1, "get", "job") == "paid" && do(t, c, "llen q") == "2" && do(t, c, "exists gone") == "0" &&
+				do(t, c, "get k") == "2"
+		})
+		stopC()
+		a.Stop()
 
-	b.SetClosed(t, false)
-	if r := command(t, "loss --replay --no-confirm"+fromFile); r.code != 0 {
-		t.Fatalf("%+v", r)
-	}
-	got := do(t, b, "mget k gone same") + do(t, b, "lrange q 0 -1") + selected(t, b, 1, "get", "job")
-	if got != "[2 <nil> 2][1 2]paid" {
-		t.Error(got)
-	}
+		clusters := " --nodes " + c.GRPC + " --survivor " + b.GRPC
+		r := command(t, "status --clusters "+b.GRPC+","+c.GRPC)
+		if r.code != 5 || !strings.Contains(r.stderr, "not checked: cluster dc-a") ||
+			!strings.Contains(r.stdout, "zankv-repair loss"+clusters) {
+			t.Errorf("%+v", r)
+		}
+		file := t.TempDir() + "/unsent"
+		must(t, "export "+file+clusters)
+		fromFile := " --file " + file + " --survivor " + b.GRPC
+		lists := func(words string) {
+			t.Helper()
+			r := command(t, "loss --json"+words)
+			want := []string{"default/gone", "default/k", "default/q", "default_db1/job"}
+			if got := slices.Sorted(slices.Values(listedByLoss(t, r))); r.code != 1 || !slices.Equal(got, want) {
+				t.Errorf("loss%s: %+v", words, r)
+			}
+		}
+		lists(clusters)
+		lists(fromFile)
+		must(t, "loss --cluster "+b.GRPC+" --survivor "+c.GRPC)
+		forget(t, b, "dc-a")
+		lists(clusters)
+
+		b.SetClosed(t, false)
+		if r := command(t, "loss --replay --no-confirm"+fromFile); r.code != 0 {
+			t.Fatalf("%+v", r)
+		}
+		got := do(t, b, "mget k gone same") + do(t, b, "lrange q 0 -1") + selected(t, b, 1, "get", "job")
+		if got != "[2 <nil> 2][1 2]paid" {
+			t.Error(got)
+		}
+	})
 }
 
 // dc-a feeds dc-b and dc-c, dc-b feeds dc-c too, and dc-a dies while dc-b is ahead.
@@ -142,58 +148,60 @@ func TestLossOfAnotherSurvivor(t *testing.T) {
 //zankv:test system
 func TestLastWritesReachTheThird(t *testing.T) {
 	t.Parallel()
-	a, b, c := three(t)
-	pairtest.MustSet(t, a, "first", "1")
-	stopB, stopC := pairtest.Carry(t, a, b), pairtest.Carry(t, a, c)
-	all := "--clusters " + a.GRPC + "," + b.GRPC + "," + c.GRPC
-	awaitStatus(t, all, 0, inStep(2))
-	pairtest.Carry(t, b, c)
-	awaitStatus(t, all, 0, inStep(3))
-	stopC()
-	pairtest.MustSet(t, a, "last", "1")
-	lacks := func(s *status.Standing) bool {
-		return len(s.Gaps) == 1 && s.Gaps[0].Certain && s.Gaps[0].Cluster+s.Gaps[0].Origin+s.Gaps[0].Holder == "dc-cdc-adc-b"
-	}
-	awaitStatus(t, all, 1, lacks)
-	stopB()
-	a.Stop()
+	pairtest.Bubble(t, func(t *testing.T) {
+		a, b, c := three(t)
+		pairtest.MustSet(t, a, "first", "1")
+		stopB, stopC := pairtest.Carry(t, a, b), pairtest.Carry(t, a, c)
+		all := "--clusters " + a.GRPC + "," + b.GRPC + "," + c.GRPC
+		awaitStatus(t, all, 0, inStep(2))
+		pairtest.Carry(t, b, c)
+		awaitStatus(t, all, 0, inStep(3))
+		stopC()
+		pairtest.MustSet(t, a, "last", "1")
+		lacks := func(s *status.Standing) bool {
+			return len(s.Gaps) == 1 && s.Gaps[0].Certain && s.Gaps[0].Cluster+s.Gaps[0].Origin+s.Gaps[0].Holder == "dc-cdc-adc-b"
+		}
+		awaitStatus(t, all, 1, lacks)
+		stopB()
+		a.Stop()
 
-	var report doctor.Report
-	nodes := client.Dial([]string{c.GRPC})
-	defer nodes.Close()
-	report.Links(t.Context(), nodes, nil, time.Now().Add(time.Hour), client.Dial)
-	// An hour later every link looks as if it stood still.
-	held := func(f doctor.Finding) bool { return f.Code == "expired-keys-held" && !f.Note }
-	if !slices.ContainsFunc(report.Findings, held) {
-		t.Errorf("doctor doesn't name the dead link: %+v", report)
-	}
-	report.Findings = slices.DeleteFunc(report.Findings, func(f doctor.Finding) bool {
-		return f.Code == "expired-keys-held"
+		var report doctor.Report
+		nodes := client.Dial([]string{c.GRPC})
+		defer nodes.Close()
+		report.Links(pairtest.Context(t), nodes, nil, time.Now().Add(time.Hour), client.Dial)
+		// An hour later every link looks as if it stood still.
+		held := func(f doctor.Finding) bool { return f.Code == "expired-keys-held" && !f.Note }
+		if !slices.ContainsFunc(report.Findings, held) {
+			t.Errorf("doctor doesn't name the dead link: %+v", report)
+		}
+		report.Findings = slices.DeleteFunc(report.Findings, func(f doctor.Finding) bool {
+			return f.Code == "expired-keys-held"
+		})
+		if report.Well || len(report.Findings) != 1 || !strings.Contains(report.Findings[0].Action, "/syncer/forget/dc-a") {
+			t.Errorf("doctor: %+v", report)
+		}
+		r := command(t, "loss --json --cluster "+b.GRPC+" --survivor "+c.GRPC)
+		if r.code != 1 || !slices.Equal(listedByLoss(t, r), []string{"default/last"}) {
+			t.Errorf("%+v", r)
+		}
+		failover := "failover --from dc-a --from-nodes " + a.GRPC + " --state " + t.TempDir() + "/state --to "
+		if r := command(t, failover+c.GRPC+" --dry-run"); r.code != 7 || !strings.Contains(r.stderr, "which dc-b has") {
+			t.Errorf("%+v", r)
+		}
+		if said := must(t, failover+b.GRPC); !strings.Contains(said, "zankv-repair status --clusters "+b.GRPC) {
+			t.Error(said)
+		}
+		s := awaitStatus(t, "--clusters "+b.GRPC, 5, lacks)
+		if !slices.Equal(s.Unreachable, []string{"dc-a"}) {
+			t.Errorf("%+v", s)
+		}
+		curl(t, s.Gaps[0].Action)
+		pairtest.Arrives(t, c, "last", "1")
+		must(t, "loss --cluster "+b.GRPC+" --survivor "+c.GRPC)
 	})
-	if report.Well || len(report.Findings) != 1 || !strings.Contains(report.Findings[0].Action, "/syncer/forget/dc-a") {
-		t.Errorf("doctor: %+v", report)
-	}
-	r := command(t, "loss --json --cluster "+b.GRPC+" --survivor "+c.GRPC)
-	if r.code != 1 || !slices.Equal(listedByLoss(t, r), []string{"default/last"}) {
-		t.Errorf("%+v", r)
-	}
-	failover := "failover --from dc-a --from-nodes " + a.GRPC + " --state " + t.TempDir() + "/state --to "
-	if r := command(t, failover+c.GRPC+" --dry-run"); r.code != 7 || !strings.Contains(r.stderr, "which dc-b has") {
-		t.Errorf("%+v", r)
-	}
-	if said := must(t, failover+b.GRPC); !strings.Contains(said, "zankv-repair status --clusters "+b.GRPC) {
-		t.Error(said)
-	}
-	s := awaitStatus(t, "--clusters "+b.GRPC, 5, lacks)
-	if !slices.Equal(s.Unreachable, []string{"dc-a"}) {
-		t.Errorf("%+v", s)
-	}
-	curl(t, s.Gaps[0].Action)
-	pairtest.Arrives(t, c, "last", "1")
-	must(t, "loss --cluster "+b.GRPC+" --survivor "+c.GRPC)
 }
 
-// The changes of dc-c reach dc-b through dc-a.
+// The changes of dc-c reach dc-b through dc-a. The link that a node runs dials TCP, so this needs loopback.
 //
 //zankv:test system
 func TestChainOfClusters(t *testing.T) {

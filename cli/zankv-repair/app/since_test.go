@@ -32,7 +32,7 @@ func differs(t *testing.T, options string, want ...string) result {
 // applied returns the position of the only partition of a namespace.
 func applied(t *testing.T, s *pairtest.Side, namespace string) string {
 	t.Helper()
-	places, err := s.Peer.Places(t.Context(), namespace)
+	places, err := s.Peer.Places(pairtest.Context(t), namespace)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,30 +42,32 @@ func applied(t *testing.T, s *pairtest.Side, namespace string) string {
 // --since leaves out no key that was changed later, on either side and in whatever way.
 func TestSinceMissesNothing(t *testing.T) {
 	t.Parallel()
-	a, b := pairtest.NewSide(t, "dc-a", 1), pairtest.NewSide(t, "dc-b", 1)
-	between := " --a " + a.GRPC + " --b " + b.GRPC
-	for _, s := range []*pairtest.Side{b, a} {
-		do(t, s, "mset t:old "+s.ID+" removed 1 expired 1")
-	}
-	do(t, a, "set k old")
-	a.SetClosed(t, false) // an entry that is no event, as in an idle partition
-	at := applied(t, a, "default")
-	do(t, b, "mset k new order paid")
-	do(t, a, "set stray 1")
-	differs(t, "--since "+at+between, `"k"`, `"order"`, `"stray"`)
-	differs(t, "--since default-0="+at+between, `"k"`, `"order"`, `"stray"`)
+	pairtest.Bubble(t, func(t *testing.T) {
+		a, b := pairtest.NewSide(t, "dc-a", 1), pairtest.NewSide(t, "dc-b", 1)
+		between := " --a " + a.GRPC + " --b " + b.GRPC
+		for _, s := range []*pairtest.Side{b, a} {
+			do(t, s, "mset t:old "+s.ID+" removed 1 expired 1")
+		}
+		do(t, a, "set k old")
+		a.SetClosed(t, false) // an entry that is no event, as in an idle partition
+		at := applied(t, a, "default")
+		do(t, b, "mset k new order paid")
+		do(t, a, "set stray 1")
+		differs(t, "--since "+at+between, `"k"`, `"order"`, `"stray"`)
+		differs(t, "--since default-0="+at+between, `"k"`, `"order"`, `"stray"`)
 
-	now := time.Now().UTC().Format(time.RFC3339Nano)
-	do(t, a, "del removed")
-	do(t, a, "pexpire expired 1")
-	// These clusters keep no tombstones, so any key that one of them lacks may have been removed.
-	differs(t, "--since "+now+between, `"expired"`, `"order"`, `"removed"`, `"stray"`)
+		now := time.Now().UTC().Format(time.RFC3339Nano)
+		do(t, a, "del removed")
+		do(t, a, "pexpire expired 1")
+		// These clusters keep no tombstones, so any key that one of them lacks may have been removed.
+		differs(t, "--since "+now+between, `"expired"`, `"order"`, `"removed"`, `"stray"`)
 
-	plan := filepath.Join(t.TempDir(), "plan")
-	differs(t, "--table t --plan "+plan+between, `"t:old"`)
-	if counts, _, err := countPlan(plan, io.Discard); err != nil || len(counts) != 1 {
-		t.Errorf("the plan of one table: %v, %v", counts, err)
-	}
+		plan := filepath.Join(t.TempDir(), "plan")
+		differs(t, "--table t --plan "+plan+between, `"t:old"`)
+		if counts, _, err := countPlan(plan, io.Discard); err != nil || len(counts) != 1 {
+			t.Errorf("the plan of one table: %v, %v", counts, err)
+		}
+	})
 }
 
 // A key that couldn't be compared is named, and the exit code isn't 0.

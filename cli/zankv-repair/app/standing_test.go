@@ -10,6 +10,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/repair/status"
 	"github.com/zankv/zankv/cli/test/pairtest"
+	"github.com/zankv/zankv/cli/test/pairtest/realpair"
 )
 
 func standing(t *testing.T, w *pairtest.Pair) (s status.Standing) {
@@ -35,99 +36,103 @@ func way(t *testing.T, s *status.Standing, from string) *status.Way {
 // status counts the lag from the end of the source's log, so it is seen without a syncer, too.
 func TestStatus(t *testing.T) {
 	t.Parallel()
-	w := pairtest.New(t)
-	stop := pairtest.Carry(t, w.A, w.B)
-	pairtest.MustSet(t, w.A, "k", "0")
-	pairtest.AllArrives(t, w.A, w.B) // a link that opens adds an entry to the log, which mustn't be among those counted
-	pairtest.MustSet(t, w.A, "k", "1")
-	testkit.Eventually(t, "dc-b has everything", func() bool {
+	pairtest.Bubble(t, func(t *testing.T) {
+		w := pairtest.New(t)
+		stop := pairtest.Carry(t, w.A, w.B)
+		pairtest.MustSet(t, w.A, "k", "0")
+		pairtest.AllArrives(t, w.A, w.B) // a link that opens adds an entry to the log, which mustn't be among those counted
+		pairtest.MustSet(t, w.A, "k", "1")
+		testkit.Eventually(t, "dc-b has everything", func() bool {
+			s := standing(t, w)
+			a := way(t, &s, "dc-a")
+			return a.State == status.WayRuns && a.Entries == 0
+		})
+		stop()
+		pairtest.MustSet(t, w.A, "k", "2")
+		testkit.Eventually(t, "a write is missing", func() bool {
+			s := standing(t, w)
+			a := way(t, &s, "dc-a")
+			return a.State == status.WayIdle && a.Entries == 1 && a.Seconds > 0
+		})
 		s := standing(t, w)
-		a := way(t, &s, "dc-a")
-		return a.State == status.WayRuns && a.Entries == 0
-	})
-	stop()
-	pairtest.MustSet(t, w.A, "k", "2")
-	testkit.Eventually(t, "a write is missing", func() bool {
-		s := standing(t, w)
-		a := way(t, &s, "dc-a")
-		return a.State == status.WayIdle && a.Entries == 1 && a.Seconds > 0
-	})
-	s := standing(t, w)
-	if b := way(t, &s, "dc-b"); b.State != status.WayNone || b.Entries != -1 || !strings.Contains(b.Problem, "no syncer has ever replicated") {
-		t.Errorf("%+v", b)
-	}
-	if s.Clusters[0].Clients != "open" || s.Clusters[1].Clients != "closed" {
-		t.Errorf("%+v", s.Clusters)
-	}
-	if got := must(t, "status --clusters "+w.A.GRPC+","+w.B.GRPC); !strings.Contains(got, "1 entry of ") {
-		t.Error(got)
-	}
-	w.A.WithNamespace(t, "other", "")
-	for name, code := range map[string]int{"default": 0, "other": 1, "none": 4} { // nobody replicates other
-		r := command(t, "status --namespace "+name+" --clusters "+w.A.GRPC+","+w.B.GRPC)
-		if r.code != code || strings.Contains(r.stdout, "default") != (code == 0) {
-			t.Errorf("%s: %+v", name, r)
+		if b := way(t, &s, "dc-b"); b.State != status.WayNone || b.Entries != -1 || !strings.Contains(b.Problem, "no syncer has ever replicated") {
+			t.Errorf("%+v", b)
 		}
-	}
-	w.A.Stop()
-	r := command(t, "status --clusters "+w.A.GRPC+","+w.B.GRPC)
-	if r.code != 5 || !strings.Contains(r.stdout, status.WayDead) || !strings.Contains(r.stderr, "no answer from "+w.A.GRPC) {
-		t.Errorf("%+v", r)
-	}
+		if s.Clusters[0].Clients != "open" || s.Clusters[1].Clients != "closed" {
+			t.Errorf("%+v", s.Clusters)
+		}
+		if got := must(t, "status --clusters "+w.A.GRPC+","+w.B.GRPC); !strings.Contains(got, "1 entry of ") {
+			t.Error(got)
+		}
+		w.A.WithNamespace(t, "other", "")
+		for name, code := range map[string]int{"default": 0, "other": 1, "none": 4} { // nobody replicates other
+			r := command(t, "status --namespace "+name+" --clusters "+w.A.GRPC+","+w.B.GRPC)
+			if r.code != code || strings.Contains(r.stdout, "default") != (code == 0) {
+				t.Errorf("%s: %+v", name, r)
+			}
+		}
+		w.A.Stop()
+		r := command(t, "status --clusters "+w.A.GRPC+","+w.B.GRPC)
+		if r.code != 5 || !strings.Contains(r.stdout, status.WayDead) || !strings.Contains(r.stderr, "no answer from "+w.A.GRPC) {
+			t.Errorf("%+v", r)
+		}
+	})
 }
 
 // The commands in failover's report work as they are printed, also if clients were moved to and fro
 // before. In the end they write to the first cluster again, and both clusters have the same.
 func TestReport(t *testing.T) {
 	t.Chdir(t.TempDir())
-	w := pairtest.New(t)
-	stop := pairtest.Carry(t, w.A, w.B)
-	pairtest.Carry(t, w.B, w.A)
-	do(t, w.A, "rpush list a")
-	must(t, "switchover --from "+w.A.GRPC+" --to "+w.B.GRPC)
-	must(t, "switchover --from "+w.B.GRPC+" --to "+w.A.GRPC)
-	service, err := admin.Dial([]string{w.B.GRPC})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer service.Close()
-	if _, err := service.Pause(t.Context(), "sync-default-to-dc-a"); err != nil { // the report must resume it
-		t.Fatal(err)
-	}
-	stop()
-	for _, words := range []string{"set lost 1", "set both from-a", "rpush list from-a"} {
-		do(t, w.A, words)
-	}
-	said := must(t, "failover --force --from dc-a --from-nodes "+w.A.GRPC+" --to "+w.B.GRPC)
-	for _, next := range []string{"zankv-repair loss --nodes " + w.A.GRPC + " --survivor " + w.B.GRPC, "zankv-repair diff --a " + w.A.GRPC + " --b " + w.B.GRPC} {
-		if !strings.Contains(said, next) {
-			t.Errorf("failover doesn't name %s: %s", next, said)
+	pairtest.Bubble(t, func(t *testing.T) {
+		w := pairtest.New(t)
+		stop := pairtest.Carry(t, w.A, w.B)
+		pairtest.Carry(t, w.B, w.A)
+		do(t, w.A, "rpush list a")
+		must(t, "switchover --from "+w.A.GRPC+" --to "+w.B.GRPC)
+		must(t, "switchover --from "+w.B.GRPC+" --to "+w.A.GRPC)
+		service, err := admin.Dial([]string{w.B.GRPC})
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	for _, words := range []string{"set both from-b", "rpush list from-b"} {
-		do(t, w.B, words)
-	}
-	report, err := os.ReadFile("zankv-failover-dc-a-dc-b.report.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ran := 0
-	for line := range strings.Lines(string(report)) {
-		if line = strings.TrimSpace(line); strings.HasPrefix(line, "zankv-") {
-			t.Log(line)
-			ran++
-			runPrinted(t, w, line)
+		defer service.Close()
+		if _, err := service.Pause(pairtest.Context(t), "sync-default-to-dc-a"); err != nil { // the report must resume it
+			t.Fatal(err)
 		}
-	}
-	if ran != 14 {
-		t.Errorf("%d commands:\n%s", ran, report)
-	}
-	if pairtest.ClosedTo(t, w.A) || !pairtest.ClosedTo(t, w.B) {
-		t.Error("clients can't write to dc-a only")
-	}
-	if r := command(t, "diff --a "+w.A.GRPC+" --b "+w.B.GRPC); r.code != 0 || do(t, w.B, "get lost") != "1" || do(t, w.A, "get both") != "from-b" {
-		t.Errorf("%+v", r)
-	}
+		stop()
+		for _, words := range []string{"set lost 1", "set both from-a", "rpush list from-a"} {
+			do(t, w.A, words)
+		}
+		said := must(t, "failover --force --from dc-a --from-nodes "+w.A.GRPC+" --to "+w.B.GRPC)
+		for _, next := range []string{"zankv-repair loss --nodes " + w.A.GRPC + " --survivor " + w.B.GRPC, "zankv-repair diff --a " + w.A.GRPC + " --b " + w.B.GRPC} {
+			if !strings.Contains(said, next) {
+				t.Errorf("failover doesn't name %s: %s", next, said)
+			}
+		}
+		for _, words := range []string{"set both from-b", "rpush list from-b"} {
+			do(t, w.B, words)
+		}
+		report, err := os.ReadFile("zankv-failover-dc-a-dc-b.report.txt")
+		if err != nil {
+			t.Fatal(err)
+		}
+		ran := 0
+		for line := range strings.Lines(string(report)) {
+			if line = strings.TrimSpace(line); strings.HasPrefix(line, "zankv-") {
+				t.Log(line)
+				ran++
+				runPrinted(t, w, line)
+			}
+		}
+		if ran != 14 {
+			t.Errorf("%d commands:\n%s", ran, report)
+		}
+		if pairtest.ClosedTo(t, w.A) || !pairtest.ClosedTo(t, w.B) {
+			t.Error("clients can't write to dc-a only")
+		}
+		if r := command(t, "diff --a "+w.A.GRPC+" --b "+w.B.GRPC); r.code != 0 || do(t, w.B, "get lost") != "1" || do(t, w.A, "get both") != "from-b" {
+			t.Errorf("%+v", r)
+		}
+	})
 }
 
 // runPrinted runs a command of the report. Syncers run in this process.
@@ -147,7 +152,7 @@ func runPrinted(t *testing.T, w *pairtest.Pair, line string) {
 			t.Fatal(err)
 		}
 		defer client.Close()
-		if _, err := client.Resume(t.Context(), words[6]); err != nil || words[2] != "resume" {
+		if _, err := client.Resume(pairtest.Context(t), words[6]); err != nil || words[2] != "resume" {
 			t.Fatalf("%s: %v", line, err)
 		}
 	case "zankv-repair status":
@@ -168,6 +173,7 @@ func runPrinted(t *testing.T, w *pairtest.Pair, line string) {
 // close keeps clients out, and can be repeated.
 func TestClose(t *testing.T) {
 	t.Parallel()
+	realpair.Use(t)
 	s := pairtest.NewSide(t, "dc-a", 1)
 	for range 2 {
 		if got := must(t, "close --cluster "+s.GRPC); !strings.Contains(got, "namespace default") || !pairtest.ClosedTo(t, s) {

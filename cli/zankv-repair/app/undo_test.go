@@ -148,25 +148,27 @@ func TestUndoConflicts(t *testing.T) {
 // One undo file has all keys of a run, also if they were written in the other cluster.
 func TestUndoMany(t *testing.T) {
 	t.Parallel()
-	w := pairtest.New(t)
-	diverge(t, w, "jobs", "work")
-	w.B.SetClosed(t, true)
-	lost := map[string]string{"jobs": dumped(t, w.A, "jobs"), "work": dumped(t, w.A, "work")}
-	words := "conflicts apply --all --prefer here --no-confirm --json --cluster " + w.B.GRPC + " --other " + w.A.GRPC
-	if r := command(t, words+" --undo "+t.TempDir()); r.code != 6 || dumped(t, w.A, "jobs") != lost["jobs"] {
-		t.Errorf("the file exists: %+v", r)
-	}
-	file := filepath.Join(t.TempDir(), "undo")
-	must(t, words+" --undo "+file)
-	for key := range lost {
-		if got := do(t, w.A, "lrange "+key+" 0 -1"); got != "[from-dc-b]" {
-			t.Errorf("%s is %s", key, got)
+	pairtest.Bubble(t, func(t *testing.T) {
+		w := pairtest.New(t)
+		diverge(t, w, "jobs", "work")
+		w.B.SetClosed(t, true)
+		lost := map[string]string{"jobs": dumped(t, w.A, "jobs"), "work": dumped(t, w.A, "work")}
+		words := "conflicts apply --all --prefer here --no-confirm --json --cluster " + w.B.GRPC + " --other " + w.A.GRPC
+		if r := command(t, words+" --undo "+t.TempDir()); r.code != 6 || dumped(t, w.A, "jobs") != lost["jobs"] {
+			t.Errorf("the file exists: %+v", r)
 		}
-	}
-	if got := must(t, "apply --no-confirm --json "+file); !strings.Contains(got, `"equal":0,"left":0`) {
-		t.Error(got)
-	}
-	for key, want := range lost {
-		inBoth(t, w, key, want)
-	}
+		file := filepath.Join(t.TempDir(), "undo")
+		must(t, words+" --undo "+file)
+		for key := range lost {
+			if got := do(t, w.A, "lrange "+key+" 0 -1"); got != "[from-dc-b]" {
+				t.Errorf("%s is %s", key, got)
+			}
+		}
+		if got := must(t, "apply --no-confirm --json "+file); !strings.Contains(got, `"equal":0,"left":0`) {
+			t.Error(got)
+		}
+		for key, want := range lost {
+			inBoth(t, w, key, want)
+		}
+	})
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/zankv/zankv/cli/internal/backup/dump"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cli/test/restoretest"
-	"github.com/zankv/zankv/cluster/local"
 )
 
 // redis-server loads the file and then has the same keys.
@@ -23,13 +22,13 @@ func TestRedisLoadsIt(t *testing.T) {
 	seed := testkit.Seed(t)
 	restoretest.Fill(t, rand.New(rand.NewPCG(seed, 0)), s.Client)
 	s.Client.Persist(t.Context(), "short:1")
-	top, err := s.Peer.Topology(t.Context(), local.Namespace)
+	top, err := s.Peer.Topology(t.Context(), pairtest.Namespace)
 	if err != nil {
 		t.Fatal(err)
 	}
 	dir := filepath.Join(t.TempDir(), "data")
 	manifest, _, err := dump.Run(t.Context(), dump.Options{
-		Nodes: []string{s.GRPC}, Namespace: local.Namespace, Types: backupfmt.Types, Dir: dir, Now: time.Now, Say: func(line string) { t.Log(line) },
+		Nodes: []string{s.GRPC}, Namespace: pairtest.Namespace, Types: backupfmt.Types, Dir: dir, Now: time.Now, Say: func(line string) { t.Log(line) },
 	}, top, &dump.Progress{})
 	if err != nil {
 		t.Fatal(err)
@@ -53,7 +52,7 @@ func TestRedisLoadsIt(t *testing.T) {
 	}
 	again := filepath.Join(t.TempDir(), "again")
 	for range 2 {
-		if err := FromRDB(path, again, FromOptions{Namespace: local.Namespace}); err != nil {
+		if err := FromRDB(path, again, FromOptions{Namespace: pairtest.Namespace}); err != nil {
 			t.Fatal(err)
 		}
 	}

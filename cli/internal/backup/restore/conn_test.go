@@ -9,7 +9,6 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/pairtest"
-	"github.com/zankv/zankv/cluster/local"
 )
 
 func TestJudge(t *testing.T) {
@@ -43,7 +42,7 @@ func TestJudge(t *testing.T) {
 
 func TestConn(t *testing.T) {
 	s := pairtest.NewSide(t, "dc-a", 2)
-	c, err := dial(s.Client.Options().Addr, &Options{Namespace: local.Namespace})
+	c, err := dial(s.Client.Options().Addr, &Options{Namespace: pairtest.Namespace})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/zankv/zankv/cli/internal/backup/unfinished"
 	"github.com/zankv/zankv/cli/test/pairtest"
 	"github.com/zankv/zankv/cli/test/restoretest"
-	"github.com/zankv/zankv/cluster/local"
 )
 
 // load writes two keys of one partition in transactions, with the same value, until stop is
@@ -44,15 +43,15 @@ func load(t *testing.T, c *redis.Client) (stop func()) {
 
 func save(t *testing.T, s *pairtest.Side, dir string) {
 	t.Helper()
-	top, err := s.Peer.Topology(t.Context(), local.Namespace)
+	top, err := s.Peer.Topology(t.Context(), pairtest.Namespace)
 	if err != nil {
 		t.Fatal(err)
 	}
-	applied, err := dump.Applied(t.Context(), []string{s.GRPC}, local.Namespace)
+	applied, err := dump.Applied(t.Context(), []string{s.GRPC}, pairtest.Namespace)
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := dump.Options{AtLeast: applied, Nodes: []string{s.GRPC}, Namespace: local.Namespace, Types: backupfmt.Types, Dir: dir, Now: time.Now, Say: func(line string) { t.Log(line) }}
+	o := dump.Options{AtLeast: applied, Nodes: []string{s.GRPC}, Namespace: pairtest.Namespace, Types: backupfmt.Types, Dir: dir, Now: time.Now, Say: func(line string) { t.Log(line) }}
 	if _, _, err := dump.Run(t.Context(), o, top, &dump.Progress{}); err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +60,7 @@ func save(t *testing.T, s *pairtest.Side, dir string) {
 // bring restores the backup at a path. change may change the options.
 func bring(ctx context.Context, t *testing.T, s *pairtest.Side, path string, change func(o *Options)) (Counts, error) {
 	t.Helper()
-	top, err := s.Peer.Topology(t.Context(), local.Namespace)
+	top, err := s.Peer.Topology(t.Context(), pairtest.Namespace)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,8 +73,8 @@ func bring(ctx context.Context, t *testing.T, s *pairtest.Side, path string, cha
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := Options{Backup: b, Namespace: local.Namespace, Now: time.Now, Say: func(line string) { t.Log(line) }}
-	ledger := unfinished.Ledger{Spare: t.TempDir() + "/spare", Cluster: s.Peer.Restores(local.Namespace)}
+	o := Options{Backup: b, Namespace: pairtest.Namespace, Now: time.Now, Say: func(line string) { t.Log(line) }}
+	ledger := unfinished.Ledger{Spare: t.TempDir() + "/spare", Cluster: s.Peer.Restores(pairtest.Namespace)}
 	if err = ledger.Read(t.Context()); err == nil {
 		o.Record, err = ledger.Begin(t.Context(), "test", unfinished.Plan{})
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cli/test/pairtest"
+	"github.com/zankv/zankv/cli/test/pairtest/realpair"
 )
 
 // BenchmarkDiff compares clusters of a million keys that differ in 10 of them:
@@ -13,6 +14,7 @@ import (
 //	go test -run - -bench Diff -benchtime 1x -timeout 30m ./cli/internal/repair/diff
 func BenchmarkDiff(b *testing.B) {
 	const keys, differences = 1_000_000, 10
+	realpair.Use(b)
 	w := pairtest.New(b)
 	stop := pairtest.Carry(b, w.A, w.B)
 	began := time.Now()

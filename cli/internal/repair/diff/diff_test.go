@@ -17,7 +17,6 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/test/pairtest"
-	"github.com/zankv/zankv/cluster/local"
 )
 
 // load writes keys of every type.
@@ -25,9 +24,9 @@ func load(t testing.TB, c *redis.Client, keys int) {
 	t.Helper()
 	const batch = 1000
 	for from := 0; from < keys; from += batch {
-		_, err := c.Pipelined(t.Context(), func(p redis.Pipeliner) error {
+		_, err := c.Pipelined(pairtest.Context(t), func(p redis.Pipeliner) error {
 			for i := from; i < min(from+batch, keys); i++ {
-				write(t.Context(), p, i, fmt.Sprintf("%0100d", i))
+				write(pairtest.Context(t), p, i, fmt.Sprintf("%0100d", i))
 			}
 			return nil
 		})
@@ -64,11 +63,11 @@ func write(ctx context.Context, p redis.Cmdable, i int, value string) {
 
 func sides(t testing.TB, w *pairtest.Pair) (a, b *contents.Live) {
 	t.Helper()
-	a, err := contents.Open(t.Context(), w.A.Peer, local.Namespace)
+	a, err := contents.Open(pairtest.Context(t), w.A.Peer, pairtest.Namespace)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b, err = contents.Open(t.Context(), w.B.Peer, local.Namespace); err != nil {
+	if b, err = contents.Open(pairtest.Context(t), w.B.Peer, pairtest.Namespace); err != nil {
 		t.Fatal(err)
 	}
 	return a, b
@@ -154,108 +153,114 @@ func TestPlanted(t *testing.T) {
 // A comparison in small ranges reports each key once and in order, also if it is interrupted and goes
 // on behind the last range.
 func TestRanges(t *testing.T) {
-	w := pairtest.New(t)
-	w.B.SetClosed(t, false)
-	load(t, w.A.Client, 1000)
-	a, b := sides(t, w)
-	for _, size := range []uint32{7, 100} {
-		var got []string
-		var through []byte
-		limit := errors.New("interrupted")
-		for range 10_000 {
-			ranges := 0
-			_, err := Run(t.Context(), Options{A: a, B: b, From: through, Keys: size, Patience: time.Millisecond, To: []byte("list:3"), Found: func(d *Difference) error {
-				got = append(got, string(d.Key))
-				return nil
-			}, Through: func(key []byte) error {
-				through = key
-				if ranges++; ranges > 20 && key != nil && string(key) != "list:3" {
-					return limit
+	pairtest.Bubble(t, func(t *testing.T) {
+		w := pairtest.New(t)
+		w.B.SetClosed(t, false)
+		load(t, w.A.Client, 1000)
+		a, b := sides(t, w)
+		for _, size := range []uint32{7, 100} {
+			var got []string
+			var through []byte
+			limit := errors.New("interrupted")
+			for range 10_000 {
+				ranges := 0
+				_, err := Run(pairtest.Context(t), Options{A: a, B: b, From: through, Keys: size, Patience: time.Millisecond, To: []byte("list:3"), Found: func(d *Difference) error {
+					got = append(got, string(d.Key))
+					return nil
+				}, Through: func(key []byte) error {
+					through = key
+					if ranges++; ranges > 20 && key != nil && string(key) != "list:3" {
+						return limit
+					}
+					return nil
+				}})
+				if err == nil {
+					break
 				}
-				return nil
-			}})
-			if err == nil {
-				break
+				if !errors.Is(err, limit) {
+					t.Fatal(err)
+				}
 			}
-			if !errors.Is(err, limit) {
-				t.Fatal(err)
+			var want []string
+			for i := range 1000 {
+				if key := keyOf(i); key < "list:3" {
+					want = append(want, key)
+				}
+			}
+			slices.Sort(want)
+			if !slices.Equal(got, want) {
+				t.Errorf("in ranges of %d: found %d, want %d", size, len(got), len(want))
 			}
 		}
-		var want []string
-		for i := range 1000 {
-			if key := keyOf(i); key < "list:3" {
-				want = append(want, key)
-			}
-		}
-		slices.Sort(want)
-		if !slices.Equal(got, want) {
-			t.Errorf("in ranges of %d: found %d, want %d", size, len(got), len(want))
-		}
-	}
+	})
 }
 
 // A field that differs is found in a hash whose other fields are written all the time, and a hash
 // without such a field isn't reported.
 func TestBusyKeys(t *testing.T) {
-	w := pairtest.New(t)
-	w.B.SetClosed(t, false)
-	w.A.Client.HSet(t.Context(), "differs", "old", "a", "same", 1)
-	w.B.Client.HSet(t.Context(), "differs", "old", "b", "same", 1)
-	pairtest.AdoptDiffering(t, w.A, w.B)
-	pairtest.AdoptDiffering(t, w.B, w.A)
-	pairtest.Carry(t, w.A, w.B)
-	pairtest.Carry(t, w.B, w.A)
-	ctx, stop := context.WithCancel(t.Context())
-	var writers sync.WaitGroup
-	for _, key := range []string{"differs", "follows", "text"} {
-		writers.Go(func() {
-			for i := 0; ctx.Err() == nil; i++ {
-				if key == "text" {
-					w.A.Client.Set(ctx, key, i, 0)
-				} else {
-					w.A.Client.HSet(ctx, key, "busy", i, "n"+fmt.Sprint(i%10), i)
+	pairtest.Bubble(t, func(t *testing.T) {
+		w := pairtest.New(t)
+		w.B.SetClosed(t, false)
+		w.A.Client.HSet(t.Context(), "differs", "old", "a", "same", 1)
+		w.B.Client.HSet(t.Context(), "differs", "old", "b", "same", 1)
+		pairtest.AdoptDiffering(t, w.A, w.B)
+		pairtest.AdoptDiffering(t, w.B, w.A)
+		pairtest.Carry(t, w.A, w.B)
+		pairtest.Carry(t, w.B, w.A)
+		ctx, stop := context.WithCancel(pairtest.Context(t))
+		var writers sync.WaitGroup
+		for _, key := range []string{"differs", "follows", "text"} {
+			writers.Go(func() {
+				for i := 0; ctx.Err() == nil; i++ {
+					if key == "text" {
+						w.A.Client.Set(ctx, key, i, 0)
+					} else {
+						w.A.Client.HSet(ctx, key, "busy", i, "n"+fmt.Sprint(i%10), i)
+					}
 				}
-			}
-		})
-	}
-	a, b := sides(t, w)
-	var got []string
-	r, err := Run(t.Context(), Options{A: a, B: b, Found: func(d *Difference) error {
-		got = append(got, string(d.Key))
-		return nil
-	}})
-	stop()
-	writers.Wait()
-	if err != nil || !slices.Equal(got, []string{"differs"}) {
-		t.Errorf("%q, %+v, %v", got, r, err)
-	}
-	t.Logf("%+v", r)
+			})
+		}
+		a, b := sides(t, w)
+		var got []string
+		r, err := Run(pairtest.Context(t), Options{A: a, B: b, Found: func(d *Difference) error {
+			got = append(got, string(d.Key))
+			return nil
+		}})
+		stop()
+		writers.Wait()
+		if err != nil || !slices.Equal(got, []string{"differs"}) {
+			t.Errorf("%q, %+v, %v", got, r, err)
+		}
+		t.Logf("%+v", r)
+	})
 }
 
 // Keys that differ only in their expiry are differences while the syncer's stop is too recent to be
 // noticed, and not keys that are written all the time.
 func TestExpiryOnly(t *testing.T) {
 	t.Parallel()
-	w := &pairtest.Pair{A: pairtest.NewSide(t, "dc-a", 1), B: pairtest.NewSide(t, "dc-b", 1)}
-	pairtest.Adopt(t, w.A, w.B)
-	stop := pairtest.Carry(t, w.A, w.B)
-	ctx, c := t.Context(), w.A.Client
-	err := errors.Join(c.HSet(ctx, "hash", "f", 1).Err(), c.Set(ctx, "k", 1, 0).Err(),
-		c.Set(ctx, "p", 1, time.Hour).Err())
-	pairtest.AllArrives(t, w.A, w.B)
-	stop()
-	err = errors.Join(err, c.Expire(ctx, "hash", time.Hour).Err(), c.Expire(ctx, "k", time.Hour).Err(),
-		c.Persist(ctx, "p").Err())
-	if err != nil {
-		t.Fatal(err)
-	}
-	a, b := sides(t, w)
-	var got []string
-	r, err := Run(ctx, Options{A: a, B: b, Patience: busyAfter + time.Second, Found: func(d *Difference) error {
-		got = append(got, string(d.Key))
-		return nil
-	}})
-	if err != nil || r.Busy > 0 || !slices.Equal(got, []string{"hash", "k", "p"}) {
-		t.Errorf("%q, %+v, %v", got, r, err)
-	}
+	pairtest.Bubble(t, func(t *testing.T) {
+		w := &pairtest.Pair{A: pairtest.NewSide(t, "dc-a", 1), B: pairtest.NewSide(t, "dc-b", 1)}
+		pairtest.Adopt(t, w.A, w.B)
+		stop := pairtest.Carry(t, w.A, w.B)
+		ctx, c := pairtest.Context(t), w.A.Client
+		err := errors.Join(c.HSet(ctx, "hash", "f", 1).Err(), c.Set(ctx, "k", 1, 0).Err(),
+			c.Set(ctx, "p", 1, time.Hour).Err())
+		pairtest.AllArrives(t, w.A, w.B)
+		stop()
+		err = errors.Join(err, c.Expire(ctx, "hash", time.Hour).Err(), c.Expire(ctx, "k", time.Hour).Err(),
+			c.Persist(ctx, "p").Err())
+		if err != nil {
+			t.Fatal(err)
+		}
+		a, b := sides(t, w)
+		var got []string
+		r, err := Run(ctx, Options{A: a, B: b, Patience: busyAfter + time.Second, Found: func(d *Difference) error {
+			got = append(got, string(d.Key))
+			return nil
+		}})
+		if err != nil || r.Busy > 0 || !slices.Equal(got, []string{"hash", "k", "p"}) {
+			t.Errorf("%q, %+v, %v", got, r, err)
+		}
+	})
 }

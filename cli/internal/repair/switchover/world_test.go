@@ -58,7 +58,7 @@ func diedWith(t *testing.T, options func(say func(switchover.Line)) switchover.O
 	dead, ended := true, make(chan struct{})
 	go func() {
 		defer close(ended)
-		err = switchover.Planned(t.Context(), options(func(l switchover.Line) {
+		err = switchover.Planned(pairtest.Context(t), options(func(l switchover.Line) {
 			if dies(l) {
 				runtime.Goexit() // runs nothing but deferred calls, which free the lock file
 			}
