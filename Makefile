@@ -22,14 +22,14 @@ export LD_RUN_PATH := $(ROCKSDB)/lib
 FAST := -gcflags=all=-dwarf=false
 export GOFLAGS := $(filter-out -buildvcs=% -trimpath $(FAST),$(GOFLAGS)) -buildvcs=false -trimpath $(FAST)
 
-.PHONY: help run demo build dist test test-system test-race quick stress check conformance containers fuzz bench soak proto rocksdb kafka s3
-.PHONY: deps deps-run deps-main deps-check deps-test ahead clean
+.PHONY: help run demo build dist test test-system test-release test-race quick stress check conformance containers fuzz bench soak proto rocksdb kafka s3
+.PHONY: deps deps-run deps-main deps-system deps-check deps-test tools ahead clean
 
 # The suites have real timeouts, and the installers share apt's lock.
 .NOTPARALLEL:
 
 help: ## this list
-	@sed -n 's/^\([a-z-]*\):[^#]*## /\1\t/p' Makefile | expand -t 13
+	@sed -n 's/^\([a-z-]*\):[^#]*## /\1\t/p' Makefile | expand -t 14
 
 # With one partition, applications see a single Redis.
 run: deps-run build ## install what is missing, build, start a cluster on this machine
@@ -45,19 +45,25 @@ build: ## build every command into bin/
 dist: deps ## build an archive and a .deb for other machines, into dist/
 	@VERSION='$(VERSION)' LDFLAGS='$(LDFLAGS)' deployments/packages/build.sh
 
-# The race detector doubles the time of most packages. The build server uses it.
+# The race detector takes up to five times the CPU time, and all packages have to be compiled again for it.
 RACE :=
 
-test: deps-main ## test all packages, and the main job end to end; a skipped test fails (RACE=-race)
+test: deps-main ## first tier: the quick tests, and the main job end to end; a skipped test fails (RACE=-race)
 	@go run ./cli/test/runner $(RACE) main
 
-test-system: deps-test ## run the other tests: applications, browser, S3, packages, matrix, drills, faults (RACE=-race)
+test-system: deps-system ## second tier: tools, simulations, released data, and the core with the race detector (RACE=-race)
 	@go run ./cli/test/runner $(RACE) system
 
-test-race: RACE := -race
-test-race: test test-system ## both, with the race detector
+# The parts that `make test-release` runs. deployments/manual/developing.md says what they cover.
+PART := node streams tools clients e2e crashes faults formats install drills1 drills2
 
-quick: check ## the checks, and the tests that need no other process
+test-release: deps-test ## last tier: every test, with the race detector, and 200 drills (PART='node tools')
+	@.ci/release $(PART)
+
+test-race: RACE := -race
+test-race: test test-system ## the first two tiers, with the race detector
+
+quick: check ## the checks, and the tests of the first tier that need no other process
 	@go run ./cli/test/runner short
 
 # How often `make stress` runs the tests of PKG, or those of them that match RUN.
@@ -68,12 +74,16 @@ stress: deps-test ## repeat tests while all cores are busy (PKG=./cluster/resp R
 	@$(if $(PKG),,echo 'which package? make stress PKG=./cluster/partition' >&2; exit 2)
 	@.ci/stress $(ROUNDS) $(RACE) -run '$(value RUN)' $(PKG)
 
-check: deps-check ## formatting, linters for Go, C, shell, Python and JavaScript, import rules, public API, generated code
+check: deps-check tools ## formatting, linters for Go, C, shell, Python and JavaScript, import rules, public API, generated code
 	@.ci/check
 
-# The slow parts of deps-test and check, whose results are cached. .ci/run starts them beside the tests.
-ahead:
-	@deployments/toolchain/s3/install.sh
+# `go tool` ignores the compiler's flags in GOFLAGS, so it would compile the standard library once more.
+tools:
+	@GOGC=400 go build -ldflags=-w -o bin/tools/ honnef.co/go/tools/cmd/staticcheck \
+	  google.golang.org/protobuf/cmd/protoc-gen-go google.golang.org/grpc/cmd/protoc-gen-go-grpc
+
+# The slow part of check, whose results are cached. .ci/run starts it beside the tests.
+ahead: tools
 	@.ci/analyse
 
 conformance: deps ## compare with current Redis and Valkey, and record their newer replies; needs micromamba
@@ -94,8 +104,8 @@ LASTING := 30m
 soak: deps-test ## run a cluster under load; fails if time, memory or disk space grow (LASTING=30m)
 	@.ci/bench soak --lasting $(LASTING)
 
-proto: deps-check ## generate code from the .proto files
-	go generate ./...
+proto: deps-check tools ## generate code from the .proto files
+	PATH="$$PWD/bin/tools:$$PATH" go generate ./...
 
 rocksdb: deps ## install RocksDB, and print the variables with which any go command finds it
 	@deployments/toolchain/rocksdb/install.sh --env
@@ -121,13 +131,16 @@ deps-main: deps ## the same for `make test`
 	@deployments/toolchain/deps.sh test kafka
 	@deployments/toolchain/kafka/install.sh
 
+deps-system: deps-main ## the same for `make test-system`
+	@deployments/toolchain/deps.sh system
+
 deps-check: deps ## the same for `make check`
 	@deployments/toolchain/deps.sh check
 	@deployments/toolchain/linters/install.sh
 	@deployments/toolchain/web/install.sh
 
-deps-test: deps-main deps-check ## the same for all tests and checks
-	@deployments/toolchain/deps.sh system
+deps-test: deps-system deps-check ## the same for all tests and checks
+	@deployments/toolchain/deps.sh release
 	@deployments/toolchain/clients/install.sh
 	@deployments/toolchain/s3/install.sh
 

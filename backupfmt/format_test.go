@@ -138,6 +138,7 @@ func read(in io.Reader, name string) (h Header, got content, err error) {
 	}
 }
 
+//zankv:test system
 func TestReadWhatWasWritten(t *testing.T) {
 	seed := testkit.Seed(t)
 	for i := range uint64(testkit.Rounds(t, 300)) {

@@ -358,6 +358,8 @@ func TestConvergeElements(t *testing.T) {
 }
 
 // TestConvergeBits: the same holds for strings of which the clusters set bits.
+//
+//zankv:test system
 func TestConvergeBits(t *testing.T) {
 	bits := []string{"set", "del", "expire", "bits 0", "bits 1", "bstore 1"}
 	converge(t, PolicyDefault, bits, even, [][]string{nil, {"bits 1", "bits 0"}, {"set"}})
@@ -367,6 +369,8 @@ func TestConvergeBits(t *testing.T) {
 
 // TestConvergeText: strings and bitmaps are the same to clients. The later of text and collection
 // hides the other one, even if all elements of the collection are gone.
+//
+//zankv:test system
 func TestConvergeText(t *testing.T) {
 	converge(t, PolicyDefault, []string{"incr", "set", "del", "bits 0", "bits 1", "bstore 1", "hset f", "hdel f", "hstore f"}, even, [][]string{nil, {"hset f"}, {"bits 1", "bits 0"}})
 	converge(t, PolicyElement, []string{"incr", "soon", "bits 1", "sadd x", "srem x"}, odd, [][]string{nil, {"sadd x", "srem x"}})
@@ -393,6 +397,8 @@ func TestConvergeBitsLong(t *testing.T) {
 }
 
 // TestConvergeLong runs long random histories of three clusters.
+//
+//zankv:test system
 func TestConvergeLong(t *testing.T) {
 	sets := slices.Concat(timestampCommands[:7], []string{"sadd x", "sadd y", "sadd z", "srem x", "srem y", "sstore z"})
 	bits := slices.Concat(timestampCommands, []string{"bits 0", "bits 1", "bits 2", "bstore 1"})
@@ -439,6 +445,8 @@ func (h *history) draw(draw *rand.Rand, commands []string) {
 
 // TestStrict: under the strict rule, clusters end with equal content, or one of them has a record
 // that the key diverged.
+//
+//zankv:test system
 func TestStrict(t *testing.T) {
 	commands := []string{"set", "del", "expire", "sadd x", "srem x", "sstore y", "rpush", "lpop", "hset f"}
 	orders := schedules(2, 1)

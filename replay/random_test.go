@@ -66,6 +66,8 @@ func draws(seed uint64) (*rand.Rand, *rand.Rand) {
 
 // Every mutation takes effect once and in order, whatever happens to connections, answers, leaders
 // and owners. The target checks each mutation.
+//
+//zankv:test system
 func TestAnythingHappens(t *testing.T) {
 	for seed := range testkit.Seeds(t, 16) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {

@@ -51,6 +51,8 @@ func cappedOptions(dir string, segments int64) Options {
 }
 
 // TestQuietGroupOutlivesItsSegments writes twelve times the cap, while a reader goes through the quiet group.
+//
+//zankv:test system
 func TestQuietGroupOutlivesItsSegments(t *testing.T) {
 	const n = 800
 	o, began := cappedOptions(t.TempDir(), 8), time.Unix(1e9, 0)

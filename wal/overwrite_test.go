@@ -13,6 +13,8 @@ import (
 // TestReaderAcrossOverwrites replaces uncommitted entries again and again, as changing leaders do,
 // while a reader follows the committed ones. The reader must see the committed entries, not the
 // ones that happen to lie next in the file.
+//
+//zankv:test system
 func TestReaderAcrossOverwrites(t *testing.T) {
 	for seed := range testkit.Seeds(t, 40) {
 		o := &overwriting{t: t, seed: seed, r: rand.New(rand.NewPCG(seed, 1)), dir: t.TempDir(), term: 2}

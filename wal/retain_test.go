@@ -79,6 +79,8 @@ func TestDiskCap(t *testing.T) {
 // TestRewrittenEntriesKeepTheirTime rewrites a group that writes little again and again. Its recent
 // entries must stay for their full retention age, so that a consumer within that age finds its
 // position.
+//
+//zankv:test system
 func TestRewrittenEntriesKeepTheirTime(t *testing.T) {
 	o := testOptions(t.TempDir())
 	now := time.Unix(1_000_000, 0)

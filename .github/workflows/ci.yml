@@ -20,7 +20,6 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # tests build earlier releases
           persist-credentials: false
       # Some tests create network namespaces and control groups, which needs root.
-      - run: sudo CI=true make deps build ${{ matrix.target }} RACE=-race
+      - run: sudo CI=true make deps build ${{ matrix.target }}

@@ -103,7 +103,7 @@ func bucketUnits(t *testing.T, uri string, units []streamtest.Unit) int {
 // TestBucketOwnersAtOnce lets owners write on after others took over, and keepers merge meanwhile.
 // The stream must contain exactly the data of the current owners.
 //
-//zankv:test system
+//zankv:test release
 func TestBucketOwnersAtOnce(t *testing.T) {
 	server := s3test.Start(t)
 	units := streamtest.New(2).Fill(200, true).Units
@@ -165,7 +165,7 @@ func segmentNames(t *testing.T, b *s3.Bucket) (names []string) {
 // TestForeignSegmentsAreMergedLate checks that an owner leaves its predecessor's segments alone while
 // a third one may rely on another part of them.
 //
-//zankv:test system
+//zankv:test release
 func TestForeignSegmentsAreMergedLate(t *testing.T) {
 	server := s3test.Start(t)
 	units := streamtest.New(21).Fill(60, false).Units
@@ -191,7 +191,7 @@ func TestForeignSegmentsAreMergedLate(t *testing.T) {
 // TestMerging checks that merged segments replace the small ones, which stay for an hour, and that a
 // reader that has listed those continues after they are gone.
 //
-//zankv:test system
+//zankv:test release
 func TestMerging(t *testing.T) {
 	server := s3test.Start(t)
 	s := streamtest.New(21).Fill(150, false)
@@ -243,7 +243,7 @@ func TestMerging(t *testing.T) {
 
 // TestBucketRetention checks that the oldest segments are removed, and that the rest can be read.
 //
-//zankv:test system
+//zankv:test release
 func TestBucketRetention(t *testing.T) {
 	server := s3test.Start(t)
 	units := streamtest.New(22).Fill(120, false).Units
@@ -302,7 +302,7 @@ func TestWeekInBucket(t *testing.T) {
 // TestBucketResume closes the real sink's writer after some units and continues with another one.
 // Uploads that fail meanwhile lose nothing that was acknowledged.
 //
-//zankv:test system
+//zankv:test release
 func TestBucketResume(t *testing.T) {
 	ctx := t.Context()
 	server := s3test.Start(t)
@@ -357,7 +357,7 @@ func TestBucketResume(t *testing.T) {
 // TestLateUpload lets an upload arrive after the same owner's next life has begun. The stream must not
 // have its content twice.
 //
-//zankv:test system
+//zankv:test release
 func TestLateUpload(t *testing.T) {
 	server := s3test.Start(t)
 	units := streamtest.New(21).Fill(40, false).Units
@@ -380,7 +380,7 @@ func TestLateUpload(t *testing.T) {
 // TestIncompleteEventWaits checks that a segment never ends within an event, unless a filter leaves
 // gaps: then the rest may never come.
 //
-//zankv:test system
+//zankv:test release
 func TestIncompleteEventWaits(t *testing.T) {
 	server := s3test.Start(t)
 	s := streamtest.New(5)
@@ -412,7 +412,7 @@ func TestIncompleteEventWaits(t *testing.T) {
 
 // TestBucketRefusals checks what an owner says when it can't write.
 //
-//zankv:test system
+//zankv:test release
 func TestBucketRefusals(t *testing.T) {
 	server := s3test.Start(t)
 	target := changefeed.Target{Spec: specOf(""), Cluster: "dc-a", Partition: 3, Partitions: 4, Epoch: 1}
@@ -443,7 +443,7 @@ func TestBucketRefusals(t *testing.T) {
 
 // A new changefeed's user hears at once of a bucket that isn't there.
 //
-//zankv:test system
+//zankv:test release
 func TestCheckTriesTheBucket(t *testing.T) {
 	uri := s3test.Start(t).URI("{cluster}")
 	for uri, good := range map[string]bool{uri: true, strings.Replace(uri, "s3://", "s3://no", 1): false, "file:///nowhere": true} {

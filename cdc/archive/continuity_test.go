@@ -13,7 +13,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 )
 
-//zankv:test system
+//zankv:test release
 func TestContinuity(t *testing.T) {
 	t.Run("directory", func(t *testing.T) {
 		root := t.TempDir()

@@ -198,6 +198,8 @@ func failOnce(t *testing.T, units []streamtest.Unit, failAt int, keep bool) (fai
 
 // TestOwnersAtOnce lets owners write on after others took over. The stream must contain exactly the
 // data of the current owners.
+//
+//zankv:test system
 func TestOwnersAtOnce(t *testing.T) {
 	units := streamtest.New(2).Fill(200, true).Units
 	for seed := range testkit.Seeds(t, 60) {

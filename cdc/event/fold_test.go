@@ -177,6 +177,8 @@ func (w *lives) changeList(m *Mutation, k *life) {
 
 // A fold of the logged form equals the state, down to the last version. A fold of the lines has the
 // same content.
+//
+//zankv:test system
 func TestFoldOfCollections(t *testing.T) {
 	seed := testkit.Seed(t)
 	w := &lives{r: rand.New(rand.NewPCG(seed, seed)), keys: map[string]*life{}, clock: 1_000_000}

@@ -1,3 +1,4 @@
+//zankv:test concurrent
 package feed_test
 
 import (
@@ -96,6 +97,7 @@ func fails(t *testing.T, r *feed.Reader, kind feed.Kind) *feed.Error {
 	}
 }
 
+//zankv:test system
 func TestFromEveryPosition(t *testing.T) {
 	h := feedtest.NewHistory()
 	h.Fill(2, 40)

@@ -225,6 +225,8 @@ func TestSnapshotAtLeast(t *testing.T) {
 
 // If the state or the node is lost while a snapshot is read, the reader gets ErrSnapshotLost. The
 // next snapshot succeeds.
+//
+//zankv:test system
 func TestSnapshotLost(t *testing.T) {
 	h := feedtest.NewHistory()
 	h.Fill(2, 100)

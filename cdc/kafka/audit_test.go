@@ -34,6 +34,7 @@ func lossAfter(t *testing.T, a *spread) string {
 	return found.lost
 }
 
+//zankv:test release
 func TestCleanupIsNoLoss(t *testing.T) {
 	for name, query := range map[string]string{
 		"compaction": "topic-config.segment.ms=100&topic-config.min.cleanable.dirty.ratio=0.001",

@@ -133,6 +133,8 @@ func isReadByKafkaGo(t *testing.T, b []byte, want []message.Message, compacted b
 
 // TestDamage checks that a batch with a wrong bit is refused. So are records that can't be decoded
 // although the checksum matches.
+//
+//zankv:test system
 func TestDamage(t *testing.T) {
 	for c := CompressNone; c <= CompressZstd; c++ {
 		b := encoded(everything()[:5], false, c)

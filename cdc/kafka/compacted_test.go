@@ -16,6 +16,8 @@ import (
 
 // TestCompacted checks that every record on a compacted topic has a key, and that compaction leaves
 // the last record of each.
+//
+//zankv:test system
 func TestCompacted(t *testing.T) {
 	topic := topicOf(t)
 	s := newSink(t, shared(t), topic, "compression=none&topic-config.cleanup.policy=compact&topic-config.segment.ms=100&topic-config.min.cleanable.dirty.ratio=0.001"+
@@ -65,7 +67,7 @@ func TestCompacted(t *testing.T) {
 
 // TestQuota checks that throttling is counted and obeyed.
 //
-//zankv:test system
+//zankv:test release
 func TestQuota(t *testing.T) {
 	b := startBroker(t, "", "quota.window.num=2\n")
 	r, err := b.admin().AlterClientQuotas(within(t, testkit.Patience), &kafkago.AlterClientQuotasRequest{Entries: []kafkago.AlterClientQuotaEntry{{
@@ -104,7 +106,7 @@ func TestQuota(t *testing.T) {
 // TestForgottenProducer lets Kafka forget the previous owner's producer id and issue another one.
 // The new id doesn't fence the old one, so the takeover must write a separate fence.
 //
-//zankv:test system
+//zankv:test release
 func TestForgottenProducer(t *testing.T) {
 	b := startBroker(t, "", "transactional.id.expiration.ms=1500\ntransaction.remove.expired.transaction.cleanup.interval.ms=200\n")
 	topic := topicOf(t)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-//zankv:test system
+//zankv:test release
 func TestOneBrokerWithKafkasDefaults(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "", transactionReplicas+"=3\ntransaction.state.log.min.isr=2\n")

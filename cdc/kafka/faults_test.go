@@ -48,7 +48,7 @@ func feeder(ctx context.Context, s *Sink, all []message.Message, size int) error
 
 // TestBrokerKilled kills the broker with kill -9 during writes, several times.
 //
-//zankv:test system
+//zankv:test release
 func TestBrokerKilled(t *testing.T) {
 	b := startBroker(t, "", "")
 	topic := topicOf(t)
@@ -233,6 +233,8 @@ func randomValue(n int) string {
 
 // TestLargest writes messages that fill a record batch to its last byte, with every limit and
 // compression.
+//
+//zankv:test system
 func TestLargest(t *testing.T) {
 	for _, limit := range []int{2000, 5000, 1048588, 3_000_000} {
 		for c := CompressNone; c <= CompressZstd; c++ {

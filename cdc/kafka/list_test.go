@@ -17,6 +17,8 @@ import (
 
 // Whoever keeps the last record of each key has the store's content, also after FLUSHDB and snapshots,
 // and wherever the records go.
+//
+//zankv:test system
 func TestGoneKeysGetTombstones(t *testing.T) {
 	b := shared(t)
 	k := sinktest.Kind{Open: func(s *changefeed.Spec) (changefeed.Sink, error) { return OpenSpec(s, nil) }}

@@ -74,7 +74,7 @@ func TestRawNoBroker(t *testing.T) {
 
 // TestRawRights grants one right after the other, until the check passes. These rights must suffice.
 //
-//zankv:test system
+//zankv:test release
 func TestRawRights(t *testing.T) {
 	const login = "sasl=plain&password-env=RAW_PASSWORD&user="
 	t.Setenv("RAW_PASSWORD", "secret")

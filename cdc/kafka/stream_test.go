@@ -168,6 +168,7 @@ func TestFreshTopic(t *testing.T) {
 	same(t, []message.Message{last}, want[198:])
 }
 
+//zankv:test system
 func TestResumeAfterEachMessage(t *testing.T) {
 	topic := topicOf(t)
 	s := newSink(t, shared(t), topic, "")

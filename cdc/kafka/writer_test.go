@@ -44,6 +44,8 @@ func log(n int, seed uint64) (stamps []event.Stamp, events []*event.Event, names
 
 // TestWriter lets owners write some events and stop, even in the middle of a batch. In the end the
 // topic must contain exactly the log.
+//
+//zankv:test system
 func TestWriter(t *testing.T) {
 	for _, format := range []changefeed.Format{changefeed.JSON, changefeed.Debezium} {
 		t.Run(string(format), func(t *testing.T) {

@@ -38,7 +38,7 @@ func (a *counting) Close() error  { return nil }
 
 // An event with very many mutations takes no more memory than other events.
 //
-//zankv:test norace
+//zankv:test system norace
 func TestAnEventOfManyMutations(t *testing.T) {
 	const n = 1_000_000
 	h := newHistory(18)
@@ -165,7 +165,7 @@ func TestLargeValuesTakeTurns(t *testing.T) {
 // Lines of any size around the share's limit pass. None of them waits for memory that nobody
 // returns.
 //
-//zankv:test norace
+//zankv:test system norace
 func TestLinesOfAnySizePass(t *testing.T) {
 	for _, max := range []int{2 << 10, 40 << 10, 1 << 20} {
 		synctest.Test(t, func(t *testing.T) {

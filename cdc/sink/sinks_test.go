@@ -1,3 +1,4 @@
+//zankv:test system
 package sink_test
 
 import (

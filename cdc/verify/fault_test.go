@@ -194,6 +194,8 @@ func TestTruncationIsFound(t *testing.T) {
 
 // TestReplays repeats the last events, as a reader gets them after a reconnect. Only complete
 // repeats are correct.
+//
+//zankv:test system
 func TestReplays(t *testing.T) {
 	s := streamtest.New(7).Fill(60, false)
 	end := s.Heartbeat().Reached.Position

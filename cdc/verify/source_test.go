@@ -304,7 +304,7 @@ func TestLivePartitions(t *testing.T) {
 
 // TestArchiveInBucket checks an archive in a bucket, named at several levels.
 //
-//zankv:test system
+//zankv:test release
 func TestArchiveInBucket(t *testing.T) {
 	server := s3test.Start(t)
 	uri := server.URI("archives/{cluster}") + "&upload-every=100ms"

@@ -58,6 +58,8 @@ func evaluate(t *testing.T, s *commandtest.Store, line string, r *command.Reply)
 
 // TestCommandsObeyTheirAccount runs commands that need much memory with growing accounts. Each is refused
 // within its account at first, and in the end replies as it does without one.
+//
+//zankv:test system
 func TestCommandsObeyTheirAccount(t *testing.T) {
 	times := func(s string) string { return strings.Repeat(s, 64) }
 	shared := largeKeys(t)

@@ -122,6 +122,8 @@ func TestPopOfVeryMany(t *testing.T) {
 
 // TestLInsertNumbersAnew: insertions at the worst spot make item keys longer, but never beyond
 // their limit.
+//
+//zankv:test system
 func TestLInsertNumbersAnew(t *testing.T) {
 	for _, side := range []string{"left", "right"} {
 		w := newListWorld(t, 1)

@@ -194,6 +194,7 @@ func (s *replayStory) fail(format string, args ...any) {
 	s.t.Fatalf(format+"\n%s\n%s", append(args, b.String(), strings.Join(s.trace, "\n"))...)
 }
 
+//zankv:test system
 func TestSitesConverge(t *testing.T) {
 	for seed := range testkit.Seeds(t, 100) {
 		playReplay(t, seed, 40+int(seed%5)*60)

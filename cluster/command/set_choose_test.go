@@ -40,6 +40,8 @@ func evenly(t *testing.T, what string, counts map[string]int, outcomes int) {
 
 // TestChoiceIsEven: all outcomes of a random choice are equally likely, whether members, subsets or
 // sequences with repeats.
+//
+//zankv:test system
 func TestChoiceIsEven(t *testing.T) {
 	for _, c := range []struct {
 		setup, line string

@@ -7,6 +7,8 @@ import (
 )
 
 // TestTrimInPages trims more entries than one event removes.
+//
+//zankv:test system
 func TestTrimInPages(t *testing.T) {
 	const entries = 30_250
 	full := newExecutor(t)

@@ -16,6 +16,8 @@ import (
 )
 
 // TestDatabasesLikeRedis compares two clients of different nodes that select databases with those of Redis.
+//
+//zankv:test system
 func TestDatabasesLikeRedis(t *testing.T) {
 	t.Parallel()
 	// Redis runs outside the bubble. The bubble's clock stands still while the test waits for its answer.

@@ -173,6 +173,8 @@ func TestDelPrefix(t *testing.T) {
 }
 
 // Between the steps of a count, keys come and go in the range, and the leader changes.
+//
+//zankv:test system
 func TestDeleteRangeBesideWriters(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {

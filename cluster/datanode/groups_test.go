@@ -118,6 +118,8 @@ func heldBy(t *testing.T, c *testCluster) map[string]uint64 {
 }
 
 // Consumers that wait on all partitions, at nodes with and without a replica, get each event once.
+//
+//zankv:test system
 func TestGroupSharesEvents(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {

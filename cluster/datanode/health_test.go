@@ -302,6 +302,8 @@ func TestHealthOfANodeThatHangs(t *testing.T) {
 }
 
 // TestHealthOfEtcd fills etcd up to its quota, where it stops taking writes.
+//
+//zankv:test system
 func TestHealthOfEtcd(t *testing.T) {
 	t.Parallel()
 	const quota = 64 << 20 // etcd's file grows by 16 MiB at a time
@@ -382,6 +384,8 @@ func (e slowEngine) Metrics() engine.Metrics {
 
 // TestHealthOfStoresThatStandStill blocks the stores of both followers. Once their backlog is full,
 // no follower confirms the leader's writes.
+//
+//zankv:test system
 func TestHealthOfStoresThatStandStill(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {

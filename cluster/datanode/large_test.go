@@ -15,6 +15,8 @@ import (
 // on another node to the log, all replicas and the feed. A larger one is refused immediately, and
 // the partition continues. That each layer's limit is high enough for every permitted event is
 // checked by TestMessageSizes in archtest, and in the transport by TestLargestEvent.
+//
+//zankv:test system
 func TestTheLargestEventArrives(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {

@@ -11,6 +11,8 @@ import (
 )
 
 // The row cache outgrows its part while the system has memory, and shrinks when it has none. INFO says so.
+//
+//zankv:test system
 func TestRowCacheBorrows(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {

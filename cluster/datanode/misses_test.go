@@ -26,6 +26,8 @@ func onDisk(disk *mem.Disk) func(*Options) {
 }
 
 // TestRandomMissesLikeRedis compares replies and notifications while commands miss, are reverted, and run again.
+//
+//zankv:test system
 func TestRandomMissesLikeRedis(t *testing.T) {
 	t.Parallel()
 	seed := testkit.Seed(t)

@@ -69,6 +69,8 @@ func foldLog(ctx context.Context, cfg feed.Config, fold *event.Fold) error {
 
 // TestSnapshotAndLogOfARunningCluster takes snapshots of any replica while clients write. A
 // snapshot with the log after it must give the same content as the whole log.
+//
+//zankv:test system
 func TestSnapshotAndLogOfARunningCluster(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {

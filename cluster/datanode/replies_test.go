@@ -76,6 +76,8 @@ func TestRepliesLargerThanTheBudget(t *testing.T) {
 }
 
 // TestRefusedRepliesChangeNothing: replies that can't come in parts are refused with all changes of their request.
+//
+//zankv:test system
 func TestRefusedRepliesChangeNothing(t *testing.T) {
 	withTightBudget(t, func(t *testing.T, client *redis.Client) {
 		const n, stored = 12, "return 33"

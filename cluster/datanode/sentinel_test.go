@@ -33,6 +33,7 @@ func (c *oldPrimary) cutOff(n *testNode, cut bool) {
 	}
 }
 
+//zankv:test system
 func TestSentinelsAgreeAndKeepTheMaster(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {

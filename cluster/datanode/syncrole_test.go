@@ -82,6 +82,8 @@ func startLearning(t *testing.T, c *testCluster) (n *testNode, driver *placedriv
 
 // A node with a learner role gets the log of every partition. Its syncer reads the cluster from
 // the first event on, and returns to the node's own log as soon as that has the next event.
+//
+//zankv:test system
 func TestSyncRole(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {

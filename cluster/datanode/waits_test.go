@@ -30,6 +30,8 @@ func keyOfEach() (keys []string) {
 // TestWaitsOverPartitions has clients on all nodes wait for keys of four partitions, while others fill
 // several of them at the same time, waits time out, clients disconnect and leaders change. No item may be
 // popped twice, and none may be lost unless its client had gone.
+//
+//zankv:test system
 func TestWaitsOverPartitions(t *testing.T) {
 	t.Parallel()
 	seed := testkit.Seed(t)

@@ -84,6 +84,7 @@ func TestEarlierReleasesChangeWithoutTimes(t *testing.T) {
 	})
 }
 
+//zankv:test system
 func TestForgottenDeletionHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		backup := mergeBase(t)

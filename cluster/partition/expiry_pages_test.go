@@ -198,6 +198,8 @@ func TestPagesAwaitOtherClusters(t *testing.T) {
 
 // Under both policies, with clocks apart, crashes, snapshots and writes to keys that have expired,
 // replicas have equal checksums and counts, and no key goes before its time.
+//
+//zankv:test system
 func TestReplicasExpireAlike(t *testing.T) {
 	t.Parallel()
 	for name, local := range map[string]bool{"consistency_deletion": false, "local_deletion": true} {

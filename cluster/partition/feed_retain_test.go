@@ -232,6 +232,8 @@ func TestSilentConsumerLosesItsPlace(t *testing.T) {
 
 // A consumer can rely on its reported headroom, except for a 32nd of the limit. A consumer without
 // headroom soon loses its position.
+//
+//zankv:test system
 func TestHeadroomIsKept(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		const limit = 6 << 20

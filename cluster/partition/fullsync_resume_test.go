@@ -72,6 +72,8 @@ func (s *syncing) placeOf(c *cluster) (at store.Sender) {
 // TestFullSyncGoesOn: a full sync that breaks off continues after the keys that are in, with a
 // later state of the source. Meanwhile the source is written to, and targets lose their leaders.
 // Different keys then have different bases, and replaying the log makes both sides equal.
+//
+//zankv:test system
 func TestFullSyncGoesOn(t *testing.T) {
 	t.Parallel()
 	for _, shape := range [][2]int{{1, 1}, {3, 2}} {

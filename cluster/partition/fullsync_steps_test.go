@@ -14,6 +14,8 @@ import (
 // TestFullSyncInSteps: one chunk covers the whole state and deletes the keys that the sender's
 // state lacks, and the elements of a large collection, in events of bounded size and work. Keys
 // that belong to another sender by the hash stay, and so do writes that the sender hasn't heard of.
+//
+//zankv:test system
 func TestFullSyncInSteps(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		const limit = 64 << 10

@@ -35,6 +35,8 @@ func (m *member) feedsWhatItHas() {
 
 // TestFullSync: after a full sync, the target has the source's content. The target may be empty or
 // have an earlier state, and the clusters may have different partition counts.
+//
+//zankv:test system
 func TestFullSync(t *testing.T) {
 	t.Parallel()
 	for _, shape := range [][2]int{{1, 1}, {4, 8}, {8, 3}} {

@@ -210,6 +210,8 @@ func (c *cluster) troubleAmong(members []*member, r *rand.Rand) string {
 
 // Eight clients use three keys while leaders change, nodes crash and the network is cut. One order
 // of all commands must explain all replies, and all replicas must end up equal.
+//
+//zankv:test system
 func TestLinearizable(t *testing.T) {
 	alsoWithMisses(t, func(t *testing.T) {
 		seed := testkit.Seed(t)

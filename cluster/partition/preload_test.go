@@ -111,6 +111,7 @@ func TestColdExpiryAndCleaning(t *testing.T) {
 	}
 }
 
+//zankv:test system
 func TestColdRangeAndImport(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		slowDisk(t)

@@ -109,6 +109,8 @@ func (s *stream) sendAny(ctx context.Context, replica *Replica, r *rand.Rand) {
 
 // Everything that the clients of one cluster do happens in the other exactly once, whatever happens
 // to the other's replicas, and however many writers send it.
+//
+//zankv:test system
 func TestReplayExactlyOnce(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		a, b, load, _ := two(t, 1, 3, func(o *Options) { o.ProposalTimeout = 300 * time.Millisecond })
@@ -249,6 +251,8 @@ func (l *typesLoad) apart(families ...string) {
 // Both clusters write the same keys, and replay each other's changes. At the end, the types for
 // which the policy keeps the later version must be equal. For other types, each key that differs
 // must be recorded as diverged. All replicas must have the same conflicts.
+//
+//zankv:test system
 func TestReplayBothWays(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -10,6 +10,8 @@ import (
 
 // TestTrimGoesOn trims a long stream while others add to it. XTRIM works in pages, and other
 // commands run in between.
+//
+//zankv:test system
 func TestTrimGoesOn(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)

@@ -187,6 +187,8 @@ func bothWays(t *testing.T, size int, test func(*testing.T, *cluster, *typesLoad
 
 // Random commands on all types run alone, in pipelines and in transactions. Each replica's content
 // must equal its folded log, element by element.
+//
+//zankv:test system
 func TestTypesAreTheirLog(t *testing.T) {
 	t.Parallel()
 	bothWays(t, 3, func(t *testing.T, c *cluster, l *typesLoad) {
@@ -244,6 +246,8 @@ func TestTypesBySnapshot(t *testing.T) {
 }
 
 // Replicas crash at any write of their stores and start again, leaders included.
+//
+//zankv:test system
 func TestTypesAfterCrashes(t *testing.T) {
 	t.Parallel()
 	bothWays(t, 3, func(t *testing.T, c *cluster, l *typesLoad) {

@@ -55,6 +55,8 @@ func TestPatience(t *testing.T) {
 
 // TestBusyWithLargeWrites loses the followers' answers, so that nothing is settled. Large writes
 // are refused as soon as enough is in flight, and change nothing. Small ones are still proposed.
+//
+//zankv:test system
 func TestBusyWithLargeWrites(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *Options) { o.ProposalTimeout = 100 * time.Millisecond })

@@ -44,6 +44,8 @@ func openStore(t *testing.T, endpoint, cluster string) *etcdmeta.Store {
 
 // TestKill cuts the leading driver off from etcd for good, at each change of a raft group: before
 // the change or after it. The other driver must finish the work when the lease has ended.
+//
+//zankv:test system
 func TestKill(t *testing.T) {
 	etcd := startEtcd(t, etcdserver.Options{DataDir: t.TempDir()})
 	for cut := 1; cut <= 9; cut++ {
@@ -76,6 +78,8 @@ func TestKill(t *testing.T) {
 
 // TestEtcdAway stops etcd. The drivers go on answering questions from what they know, refuse
 // changes, and lead again when etcd is back.
+//
+//zankv:test system
 func TestEtcdAway(t *testing.T) {
 	port, err := freeport.Range(1)
 	if err != nil {

@@ -13,6 +13,8 @@ import (
 )
 
 // TestPasswordsBecomeHashes upgrades a cluster whose namespace has a password and a further database.
+//
+//zankv:test system
 func TestPasswordsBecomeHashes(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		w, store := newMemWorld(t, 3, 1, 3)

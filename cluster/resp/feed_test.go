@@ -327,6 +327,8 @@ func TestXReadWaits(t *testing.T) {
 }
 
 // TestXReadIsBounded checks that a reply ends after about 4 MiB, but has at least one entry.
+//
+//zankv:test system
 func TestXReadIsBounded(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		f, cl := feedCluster(t, func(o *Options) { o.MemoryBudget = 40 << 20 })

@@ -68,6 +68,8 @@ func peakHeap(run func()) int64 {
 // TestLargeReplyNeedsLittle sends 100 MB through one node and through two. Whenever the client
 // stops reading, the unread bytes in memory are some 100 KiB, or what gRPC's windows and pools hold
 // on both nodes. The rest isn't made yet.
+//
+//zankv:test system
 func TestLargeReplyNeedsLittle(t *testing.T) {
 	eachWay(t, nil, func(t *testing.T, cl *fakeCluster, n *fakeNode, part *fakePartition, key string) {
 		const count, size = 100_000, 1024

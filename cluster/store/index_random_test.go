@@ -26,6 +26,8 @@ type indexStory struct {
 }
 
 // Random queries equal a full scan, however keys and definitions have changed. No entry leaks.
+//
+//zankv:test system
 func TestIndexesEqualFullScan(t *testing.T) {
 	seed := testkit.Seed(t)
 	for round := range testkit.Rounds(t, 12) {

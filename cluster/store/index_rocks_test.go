@@ -11,6 +11,8 @@ import (
 
 // Deleted entries count in memtables as in files. They are reported when they have cost enough, and are gone
 // after the compaction of the reported range.
+//
+//zankv:test system
 func TestLitterIsReportedRocks(t *testing.T) {
 	const overwrites = 1 << 14
 	for _, flushed := range []bool{false, true} {

@@ -99,6 +99,8 @@ func TestKeyWithManyEntriesIsCheckedOnce(t *testing.T) {
 }
 
 // However large a value is, and however often a definition reads it, its entries take bounded work.
+//
+//zankv:test system
 func TestCostlyValues(t *testing.T) {
 	fields := func(source, kind string) (schema string) {
 		for i := range index.MaxFields {

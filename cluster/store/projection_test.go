@@ -128,6 +128,8 @@ func compareOwn(t testing.TB, s *Store, w *world) {
 
 // TestFoldEqualsModel applies random entries in random commits and compares the store with the
 // model after each commit. Sometimes it cleans, trims or reopens the store.
+//
+//zankv:test system
 func TestFoldEqualsModel(t *testing.T) {
 	for seed := range testkit.Seeds(t, 20) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -179,6 +179,8 @@ func differences(got, want map[register]bool) string {
 
 // TestFullRowsOfManyTombstones: many tombstones below the watermark are skipped in bounded steps,
 // and without using memory.
+//
+//zankv:test system
 func TestFullRowsOfManyTombstones(t *testing.T) {
 	s := openStore(t, memEngine(t), nil)
 	w := newWorld()

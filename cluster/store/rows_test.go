@@ -128,6 +128,8 @@ func TestRowsFoldToTheState(t *testing.T) {
 
 // TestRowsOfLargeCollections: only its own content determines where a collection is split, not the
 // rows before it. No step is larger than two pieces and one element.
+//
+//zankv:test system
 func TestRowsOfLargeCollections(t *testing.T) {
 	w, s := newWorld(), openStore(t, memEngine(t), nil)
 	a := s.NewApply()

@@ -65,6 +65,7 @@ func (x *sampled) even(when string, snap *Snapshot) {
 	}
 }
 
+//zankv:test system
 func TestDrawsAreEven(t *testing.T) {
 	for name, n := range map[string]int{"tree": 1000, "blocks": mostListed/2 + 1} {
 		t.Run(name, func(t *testing.T) {

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs what is missing of the Debian packages that a purpose needs: build, client (redis-cli), check, test,
-# kafka (a broker), or system (for `make test-system`, besides all of those).
+# kafka (a broker), system (for `make test-system`), or release (for `make test-release`, besides all of those).
 #
 #   deployments/toolchain/deps.sh build test
 #
@@ -25,8 +25,11 @@ for purpose in "$@"; do
       command -v npm > /dev/null || packages+=(npm)
       python3 -m pip --version > /dev/null 2>&1 || packages+=(python3 python3-pip)
       ;;
-    system) packages+=(zstd curl openssl binutils passwd)
+    system) packages+=(zstd curl openssl)
       command -v javac > /dev/null || packages+=(default-jdk-headless)
+      command -v python3 > /dev/null || packages+=(python3)
+      ;;
+    release) packages+=(binutils passwd)
       command -v ip > /dev/null || packages+=(iproute2)
       # The browser for the console's tests. Ubuntu has it only as a snap, which its package installs.
       if ! command -v chromium chromium-browser google-chrome > /dev/null; then
@@ -45,7 +48,7 @@ for purpose in "$@"; do
       command -v java > /dev/null || packages+=(default-jre-headless)
       command -v mvn > /dev/null || packages+=(maven)
       ;;
-    *) echo "deps.sh: no purpose '$purpose': build, client, check, test, kafka or system" >&2; exit 2 ;;
+    *) echo "deps.sh: no purpose '$purpose': build, client, check, test, kafka, system or release" >&2; exit 2 ;;
   esac
 done
 

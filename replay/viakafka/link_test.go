@@ -184,8 +184,6 @@ func load(t *testing.T, s *pairtest.Side, name string) {
 
 // A and B replicate each other, and C reads B's topic too. So A's changes reach C through two
 // links.
-//
-//zankv:test system
 func TestThreeClusters(t *testing.T) {
 	t.Parallel()
 	a, b, c := pairtest.NewSide(t, "dc-a", 2), pairtest.NewSide(t, "dc-b", 3), pairtest.NewSide(t, "dc-c", 1)
@@ -279,8 +277,6 @@ func TestThreeClusters(t *testing.T) {
 }
 
 // Only lost events cost a full sync. A change of the way and deleted topics don't.
-//
-//zankv:test system
 func TestFullSyncOnlyAfterLoss(t *testing.T) {
 	t.Parallel()
 	a, b, x := pairtest.NewSide(t, "dc-a", 1), pairtest.NewSide(t, "dc-b", 1), viakafka.NewTopic(t)
@@ -342,8 +338,6 @@ func TestFullSyncOnlyAfterLoss(t *testing.T) {
 }
 
 // A running producer follows a lower limit in the log, in snapshots and in the catalog.
-//
-//zankv:test system
 func TestTopicLimitLowered(t *testing.T) {
 	t.Parallel()
 	a, b, x := pairtest.NewSide(t, "dc-a", 1), pairtest.NewSide(t, "dc-b", 1), viakafka.NewTopic(t)
@@ -376,8 +370,6 @@ func (s truncated) Open(ctx context.Context, name string, n uint32, at changefee
 }
 
 // The topic keeps a dead source's last writes until somebody deletes it.
-//
-//zankv:test system
 func TestRebuiltSource(t *testing.T) {
 	t.Parallel()
 	a, b, x := pairtest.NewSide(t, "dc-a", 1), pairtest.NewSide(t, "dc-b", 1), viakafka.NewTopic(t)

@@ -118,8 +118,6 @@ func (s *scene) read(after, last uint64, ends bool) feed.Kind {
 
 // Writer 1 loses the partition to writer 2, but goes on writing. Writer 3 dies within a frame, and
 // writer 9 is of an earlier history.
-//
-//zankv:test system
 func TestStreamSkipsRepetitions(t *testing.T) {
 	t.Parallel()
 	s := newScene(t)
@@ -146,7 +144,6 @@ func TestStreamSkipsRepetitions(t *testing.T) {
 	}
 }
 
-//zankv:test system
 func TestStreamStopsAtGap(t *testing.T) {
 	t.Parallel()
 	s := newScene(t)
@@ -163,8 +160,6 @@ func TestStreamStopsAtGap(t *testing.T) {
 }
 
 // A snapshot ends only if it is complete, whoever else writes to the partition.
-//
-//zankv:test system
 func TestSnapshotIsWholeOrFails(t *testing.T) {
 	t.Parallel()
 	s := newScene(t)
@@ -238,8 +233,6 @@ func (s *scene) request(fits func(ack) bool) (id uint64) {
 }
 
 // Silence is measured on the consumer's clock, from the source's last delivery.
-//
-//zankv:test system
 func TestSilence(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		p, log := &part{}, &shelf{}

@@ -1,3 +1,4 @@
+//zankv:test system
 package walbench
 
 import (

@@ -40,7 +40,7 @@ func demanding(t *testing.T, s *s3test.Server, sse, key string) string {
 	return strings.Replace(s.URI("p"), s.Endpoint, proxy.URL, 1)
 }
 
-//zankv:test system
+//zankv:test release
 func TestServerSideEncryption(t *testing.T) {
 	const arn = "arn:aws:kms:eu-west-1:123456789012:key/backups"
 	s, ctx := s3test.Start(t), t.Context()

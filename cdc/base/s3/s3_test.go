@@ -1,3 +1,4 @@
+//zankv:test system
 package s3_test
 
 import (
@@ -71,7 +72,7 @@ func TestParse(t *testing.T) {
 // TestLogin checks that each source of credentials is found, and that nobody is asked if there is
 // none.
 //
-//zankv:test system
+//zankv:test release
 func TestLogin(t *testing.T) {
 	s := s3test.Start(t)
 	b := open(t, s.URI("x"))
@@ -109,7 +110,7 @@ func TestLogin(t *testing.T) {
 
 // TestServerRefuses checks the words for mistakes that a user makes.
 //
-//zankv:test system
+//zankv:test release
 func TestServerRefuses(t *testing.T) {
 	s := s3test.Start(t)
 	access, secret := os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY")
@@ -134,7 +135,7 @@ func TestServerRefuses(t *testing.T) {
 	}
 }
 
-//zankv:test system
+//zankv:test release
 func TestObjects(t *testing.T) {
 	s := s3test.Start(t)
 	ctx := t.Context()
@@ -179,7 +180,7 @@ func TestObjects(t *testing.T) {
 
 // TestCreate checks that a second writer can't replace an object.
 //
-//zankv:test system
+//zankv:test release
 func TestCreate(t *testing.T) {
 	s := s3test.Start(t)
 	b := open(t, s.URI("p"))
@@ -199,7 +200,7 @@ func TestCreate(t *testing.T) {
 // TestLostAnswer drops the answer to the first upload. The client repeats it, and must find out that
 // the object is its own.
 //
-//zankv:test system
+//zankv:test release
 func TestLostAnswer(t *testing.T) {
 	createAfter(t, func(server http.Handler, _ http.ResponseWriter, r *http.Request) {
 		server.ServeHTTP(httptest.NewRecorder(), r)
@@ -210,7 +211,7 @@ func TestLostAnswer(t *testing.T) {
 // TestConflictWithAFailedWrite refuses the first upload because another one is under way, which then
 // leaves no object.
 //
-//zankv:test system
+//zankv:test release
 func TestConflictWithAFailedWrite(t *testing.T) {
 	createAfter(t, func(_ http.Handler, w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "<Error><Code>ConditionalRequestConflict</Code></Error>", http.StatusConflict)
@@ -246,7 +247,7 @@ func createAfter(t *testing.T, first func(server http.Handler, w http.ResponseWr
 // TestBrokenConnection restarts the server while an object is read. The reader continues, but not in
 // an object that replaced it.
 //
-//zankv:test system
+//zankv:test release
 func TestBrokenConnection(t *testing.T) {
 	s := s3test.Start(t)
 	ctx := t.Context()
@@ -288,7 +289,7 @@ func TestBrokenConnection(t *testing.T) {
 
 // TestTLS reaches a server whose certificate a private authority has signed.
 //
-//zankv:test system
+//zankv:test release
 func TestTLS(t *testing.T) {
 	s := s3test.StartTLS(t)
 	ctx := t.Context()
@@ -335,7 +336,7 @@ func (d *dying) Read(p []byte) (int, error) {
 
 // TestRemoveParts lets uploads break off in a way that leaves their parts in the bucket.
 //
-//zankv:test system
+//zankv:test release
 func TestRemoveParts(t *testing.T) {
 	s := s3test.Start(t)
 	ctx := t.Context()

@@ -26,6 +26,8 @@ type chaos struct {
 // TestRandomDeaths lets owners die, hang and learn late that their claims are lost. Sinks, sources
 // and the registry fail. The sink must still get each event once and in order, and no checkpoint
 // may ever be ahead of it.
+//
+//zankv:test system
 func TestRandomDeaths(t *testing.T) {
 	for seed := range testkit.Seeds(t, 20) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -107,6 +107,8 @@ func TestAddedTableIsBackfilledAlone(t *testing.T) {
 }
 
 // Readers end up with the last definition's keys, whenever updates, pauses and crashes come.
+//
+//zankv:test system
 func TestSinkFollowsItsDefinition(t *testing.T) {
 	for seed := range testkit.Seeds(t, 300) {
 		in(t, 1, func(w *world) {

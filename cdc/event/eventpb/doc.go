@@ -2,4 +2,4 @@
 // codec of package event, which the log and the feed use.
 package eventpb
 
-//go:generate sh -c "protoc -I .. --go_out=.. --go_opt=module=github.com/zankv/zankv/cdc/event --plugin=protoc-gen-go=$(go tool -n protoc-gen-go) event.proto"
+//go:generate sh -c "protoc -I .. --go_out=.. --go_opt=module=github.com/zankv/zankv/cdc/event event.proto"

@@ -1,3 +1,4 @@
+//zankv:test system
 package parquet
 
 import (
@@ -37,7 +38,7 @@ func rowsOf(t *testing.T, file []byte) []row {
 
 // The files of a real server have each line once and in order, whatever happens to their owners.
 //
-//zankv:test system
+//zankv:test release
 func TestOwners(t *testing.T) {
 	server := s3test.Start(t)
 	sinktest.Run(t, sinktest.Kind{
@@ -72,7 +73,7 @@ func TestOwners(t *testing.T) {
 
 // A takeover says what is wrong with the bucket or with its last file.
 //
-//zankv:test system
+//zankv:test release
 func TestTakeovers(t *testing.T) {
 	server := s3test.Start(t)
 	uri := server.URI("lake") + "&format=parquet"

@@ -15,7 +15,7 @@ import (
 
 // TestBucket runs every command on backups in a bucket.
 //
-//zankv:test system
+//zankv:test release
 func TestBucket(t *testing.T) {
 	server := s3test.Start(t)
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())

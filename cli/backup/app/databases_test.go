@@ -31,7 +31,7 @@ func expect(t *testing.T, args []string, code int, parts ...string) (stdout stri
 	return stdout
 }
 
-//zankv:test system
+//zankv:test release
 func TestBackupOfDatabases(t *testing.T) {
 	s := pairtest.NewSide(t, "dc-a", 1)
 	pairtest.MustSet(t, s, "other:1", "v")

@@ -1,4 +1,4 @@
-//zankv:test norace
+//zankv:test system norace
 package app
 
 import (

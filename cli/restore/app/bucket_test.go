@@ -17,7 +17,7 @@ import (
 
 // TestBucket restores a moment from a backup and an archive that are both in a bucket.
 //
-//zankv:test system
+//zankv:test release
 func TestBucket(t *testing.T) {
 	server := s3test.Start(t)
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())

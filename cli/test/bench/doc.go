@@ -32,5 +32,5 @@
 // A run is one goroutine. Beside it run only the systems' processes and a measurement's own
 // clients.
 //
-//zankv:test system norace
+//zankv:test release norace
 package bench

@@ -4,5 +4,5 @@
 // tells it the bound. In both cases the test fails if the node's resident size ever exceeds it.
 // ZANKV_EFFORT=40 writes ten times as much data as the node has memory.
 //
-//zankv:test system alone norace
+//zankv:test release alone norace
 package bound

@@ -4,5 +4,5 @@
 // The tests prepare the clusters, and testdata/browse.js drives the browser. With SCREENSHOTS set to a
 // directory, it leaves a picture of each page there.
 //
-//zankv:test system norace
+//zankv:test release norace
 package console

@@ -114,6 +114,7 @@ func link(t *testing.T, a, b *pairtest.Side) (cut func()) {
 	return func() { there(); back() }
 }
 
+//zankv:test system
 func TestConflictsAndTheirCommands(t *testing.T) {
 	t.Parallel()
 	a, b := newSite(t), pairtest.NewSide(t, "dc-b", 3)

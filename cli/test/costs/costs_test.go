@@ -94,6 +94,7 @@ func (d *node) load(t *testing.T) *node {
 	return d
 }
 
+//zankv:test release
 func TestGrowthWithSize(t *testing.T) {
 	const randomDraws = 300 // each reads part of a block
 	compare(t, startNode(t, 7000).load(t), startNode(t, 70_000).load(t), readTable(t, "commands.txt"), randomDraws)
@@ -129,6 +130,7 @@ func (d *node) churn(t *testing.T) *node {
 	return d
 }
 
+//zankv:test release
 func TestGrowthWithChurn(t *testing.T) {
 	const tolerated = 2 * 8 * 1000 // the store walks over eight deleted rows for each element, and SINTER walks twice
 	compare(t, startNode(t, 1000).churn(t), startNode(t, 500_000).churn(t), readTable(t, "churn.txt"), tolerated)

@@ -33,5 +33,5 @@
 //  11. Whatever a client could read in the primary before failback is still there, was replaced by a client, has
 //     expired as that cluster's clients were told, or is in an undo file.
 //
-//zankv:test system norace
+//zankv:test system alone norace
 package drills

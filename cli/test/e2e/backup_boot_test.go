@@ -12,6 +12,8 @@ import (
 )
 
 // TestBackupAtBoot starts the backup before the nodes, as a timer does after a reboot. Its successor doesn't come.
+//
+//zankv:test system
 func TestBackupAtBoot(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, processes.Options{Nodes: 3, Partitions: 1, Replicas: 3, Namespace: "default"})

@@ -22,6 +22,8 @@ import (
 // TestBackupSurvivesKills backs up a namespace to which clients write, and restores it into one
 // with another number of partitions. Both commands and one node after the other are killed
 // meanwhile.
+//
+//zankv:test system
 func TestBackupSurvivesKills(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, processes.Options{Nodes: 3, Partitions: 4, Replicas: 3, Further: []string{"copy"}})

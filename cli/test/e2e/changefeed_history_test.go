@@ -42,6 +42,8 @@ func remakeTopic(t *testing.T, k *processes.Kafka, topic string) {
 // The new topic must get the whole state, and the changefeed must report the trouble. The topic
 // begins with a change that needs the state before it: the writer notices the loss when the broker
 // has accepted a batch.
+//
+//zankv:test system
 func TestChangefeedTopicDeleted(t *testing.T) {
 	t.Parallel()
 	c, k := one(t), sharedBroker(t)

@@ -20,6 +20,8 @@ import (
 
 // A broker comes back without its last records. In every layout, the changefeed warns and its topic ends equal to the
 // store, whether it was idle or paused. Changefeeds whose topics are whole don't warn.
+//
+//zankv:test system
 func TestLostStateRecords(t *testing.T) {
 	t.Parallel()
 	c, dir := ownCluster(t, processes.Options{Nodes: 1, Partitions: 1, Replicas: 1, Drivers: 1}), t.TempDir()

@@ -252,6 +252,8 @@ func TestConformance(t *testing.T) {
 
 // TestConformanceOfPartitions compares a namespace of four partitions: streams through a node that doesn't lead
 // theirs, and what may have keys in several partitions.
+//
+//zankv:test system
 func TestConformanceOfPartitions(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)

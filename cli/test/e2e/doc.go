@@ -31,5 +31,5 @@
 // have their own cluster. The shared one has a long election timeout, so that a busy machine doesn't
 // move its leaders. Each failure's message includes the last lines of the processes' logs.
 //
-//zankv:test system alone norace
+//zankv:test release alone norace
 package e2e

@@ -243,6 +243,8 @@ func TestTailOutlivesItsNode(t *testing.T) {
 
 // TestCompactedPosition reads from a position that no replica has any more. The error must name the
 // oldest remaining one, from which a reader can continue.
+//
+//zankv:test system
 func TestCompactedPosition(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, processes.Options{Nodes: 1, Partitions: 1, Replicas: 1, Configure: tinyLog})

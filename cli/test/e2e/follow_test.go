@@ -129,6 +129,8 @@ func checkCounted(t *testing.T, c *processes.Cluster, keys []string, once bool) 
 
 // TestApplicationsFollow lets an application with a user, a script and topics run through a node's death,
 // a switchover, a failover and the failback.
+//
+//zankv:test system
 func TestApplicationsFollow(t *testing.T) { // not parallel, because it keeps the machine busy
 	w := newCentres(t)
 	admin := plain(t, w.a.Nodes[0].Bound("default"))

@@ -21,6 +21,8 @@ import (
 type increment func(key string) (reply any, err error)
 
 // TestClientsThroughGrowth has each way to find a partition. The fourth node has clients, and no replica of default.
+//
+//zankv:test system
 func TestClientsThroughGrowth(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, processes.Options{Nodes: 4, Partitions: 1, Replicas: 3, Drivers: 1, Sentinel: true})

@@ -11,5 +11,5 @@
 // The package runs alone. Its services have real timeouts, and each has its own session, to which
 // Linux may give as much CPU time as to all other tests together.
 //
-//zankv:test system alone norace
+//zankv:test release alone norace
 package install

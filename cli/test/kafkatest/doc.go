@@ -2,5 +2,5 @@
 // TLS and SASL, and with a disk that gets full. It also tests the example consumer with the sink's
 // output. There is nothing to import.
 //
-//zankv:test system norace
+//zankv:test release norace
 package kafkatest

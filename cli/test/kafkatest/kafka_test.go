@@ -127,6 +127,8 @@ func isWritten(t *testing.T, c *kafka.Config, want []message.Message) {
 }
 
 // TestSecurity covers TLS with certificates on both sides, and each kind of login.
+//
+//zankv:test system
 func TestSecurity(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -108,7 +108,7 @@ func wantText(t *testing.T, got string, want ...string) {
 
 // TestLogOutlastsAnOutage writes 1 GiB with the default retention, while all consumers are stopped.
 //
-//zankv:test system
+//zankv:test release
 func TestLogOutlastsAnOutage(t *testing.T) {
 	t.Parallel()
 	o := beginOutage(t, nil)
@@ -150,7 +150,7 @@ func TestLogOutlastsAnOutage(t *testing.T) {
 
 // TestGapsAreShown follows an operator after an outage that was longer than the log.
 //
-//zankv:test system
+//zankv:test release
 func TestGapsAreShown(t *testing.T) {
 	t.Parallel()
 	o := beginOutage(t, func(_ int, c *config.Config) { c.WALRetainBytes, c.WALConsumerBytes = 1<<20, 16<<20 })

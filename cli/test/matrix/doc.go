@@ -10,5 +10,5 @@
 //
 // application_test.go has a second matrix, for users, settings, scripts, changefeeds and groups.
 //
-//zankv:test system alone norace
+//zankv:test release alone norace
 package matrix

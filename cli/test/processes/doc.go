@@ -8,5 +8,5 @@
 // Concurrency: any goroutine may signal a Process. Only its owner starts and ends it, one call at a
 // time.
 //
-//zankv:test system first norace
+//zankv:test release first norace
 package processes

@@ -31,6 +31,8 @@ const unverified = "--verify=none"
 
 // TestMixedVersions switches between two clusters while their nodes, their syncers and zankv-repair are partly
 // of release 1.1.0. Each scene begins with the roles that the previous one left.
+//
+//zankv:test release
 func TestMixedVersions(t *testing.T) {
 	testkit.NeedsProcess(t)
 	t.Parallel()
@@ -53,6 +55,8 @@ func TestMixedVersions(t *testing.T) {
 }
 
 // TestRecentReleases upgrades clusters of the releases that record a switch, and goes back to them.
+//
+//zankv:test release
 func TestRecentReleases(t *testing.T) {
 	testkit.NeedsProcess(t)
 	t.Parallel()

@@ -28,6 +28,8 @@ type topics struct {
 }
 
 // TestGrownTopics continues topics that release 1.2.0 has grown, and lets them grow further.
+//
+//zankv:test release
 func TestGrownTopics(t *testing.T) {
 	testkit.NeedsProcess(t)
 	t.Parallel()

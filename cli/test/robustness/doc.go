@@ -44,5 +44,5 @@
 // A run draws all random numbers from one seed (see cdc/base/testkit). The seed repeats these numbers, but
 // not the timing of the processes.
 //
-//zankv:test system alone norace
+//zankv:test release alone norace
 package robustness

@@ -32,6 +32,8 @@ func smallLog(int) processes.Configure {
 // target's position. The target must then get the current state by a full sync: keys deleted in the
 // meantime disappear, and keys that only the target wrote stay and are reported. A full sync whose
 // syncers are killed must continue where it was.
+//
+//zankv:test system
 func TestFullSyncAfterPlaceLost(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), inAll)

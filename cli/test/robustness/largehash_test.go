@@ -17,6 +17,8 @@ const crawl = "192KiB"
 
 // TestLargeHash checks that a large hash doesn't hold back other keys: neither those of other
 // partitions during its full sync, nor any key while it is written.
+//
+//zankv:test system
 func TestLargeHash(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), inAll)

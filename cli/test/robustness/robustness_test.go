@@ -53,6 +53,8 @@ func clientPause(t *testing.T) time.Duration {
 
 // TestKillProcesses lets clients compete for keys while processes are killed and paused, and reads
 // the feed of every partition. Then it checks all observations against the promises.
+//
+//zankv:test system
 func TestKillProcesses(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), inAll)

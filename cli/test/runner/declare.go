@@ -21,36 +21,40 @@ import (
 // those of its package.
 const directive = "//zankv:test "
 
+// The tiers, from the quickest to the slowest, and the rules about the source. Each test is in one.
 const (
-	mainSuite   = "main"
-	systemSuite = "system"
-	checkSuite  = "check"
-	// shortSuite isn't declared. It has the tests of all suites outside of cli/test.
-	shortSuite = "short"
+	mainTier    = "main"
+	systemTier  = "system"
+	releaseTier = "release"
+	checkTier   = "check"
 )
 
 // traits say when and how a test runs.
 type traits struct {
-	suite  string
-	noRace bool
-	alone  bool // no other package runs at the same time
-	first  bool // the package begins before others
+	tier       string
+	noRace     bool
+	concurrent bool // the second tier repeats the package's main tests with the race detector
+	alone      bool // no other package runs at the same time
+	first      bool // the package begins before others
 }
 
 // apply changes t by the directives in a comment, which may be nil.
 func (t *traits) apply(comment *ast.CommentGroup, ofPackage bool) error {
 	for _, word := range words(comment) {
 		switch {
-		case word == mainSuite || word == systemSuite || word == checkSuite:
-			t.suite = word
+		case word == mainTier || word == systemTier || word == releaseTier || word == checkTier:
+			t.tier = word
 		case word == "race" || word == "norace":
 			t.noRace = word == "norace"
+		case word == "concurrent" && ofPackage:
+			t.concurrent = true
 		case word == "alone" && ofPackage:
 			t.alone = true
 		case word == "first" && ofPackage:
 			t.first = true
 		default:
-			return fmt.Errorf("got %q, want main, system, check, race, norace, or for a package alone or first", word)
+			return fmt.Errorf("got %q, want main, system, release, check, race, norace, "+
+				"or for a package concurrent, alone or first", word)
 		}
 	}
 	return nil
@@ -72,14 +76,20 @@ func words(comment *ast.CommentGroup) (all []string) {
 type pkg struct {
 	ImportPath, Dir                              string
 	GoFiles, CgoFiles, TestGoFiles, XTestGoFiles []string
+	Module                                       struct{ Path string }
 
 	traits
 	tests map[string]traits
 }
 
+// within reports whether the package is in a directory of the module, or below it.
+func (p *pkg) within(dir string) bool {
+	return strings.HasPrefix(p.ImportPath+"/", p.Module.Path+"/"+dir+"/")
+}
+
 // load returns the packages below dir. It fails if a build constraint hides tests from all suites.
 func load(dir string) (packages []*pkg, err error) {
-	const fields = "ImportPath,Dir,GoFiles,CgoFiles,TestGoFiles,XTestGoFiles"
+	const fields = "ImportPath,Dir,GoFiles,CgoFiles,TestGoFiles,XTestGoFiles,Module"
 	list := exec.Command("go", "list", "-find", "-json="+fields, "./...")
 	list.Dir, list.Stderr = dir, os.Stderr
 	out, err := list.Output()
@@ -87,7 +97,7 @@ func load(dir string) (packages []*pkg, err error) {
 		return nil, fmt.Errorf("go list: %w", err)
 	}
 	for listed := json.NewDecoder(bytes.NewReader(out)); listed.More(); {
-		p := &pkg{traits: traits{suite: mainSuite}, tests: map[string]traits{}}
+		p := &pkg{traits: traits{tier: mainTier}, tests: map[string]traits{}}
 		if err := listed.Decode(p); err != nil {
 			return nil, fmt.Errorf("go list: %w", err)
 		}

@@ -3,10 +3,11 @@
 // suite failed, was skipped or didn't run.
 //
 //	runner [-race] main|system|check   the tests of make test, make test-system or make check
+//	runner PART                        all tests of some packages, for make test-release
 //	runner short                       the tests of make quick, which may skip
 //	runner -                           report the output of a `go test -json` on standard input
 //
-// Each test is in exactly one suite: main, unless a directive names another. The words of directives
+// Each test is in exactly one tier: main, unless a directive names another. The words of directives
 // are in declare.go, and deployments/manual/developing.md says when to use them.
 package main
 
@@ -40,19 +41,23 @@ func main() {
 }
 
 // runSuite runs all batches of a suite, even if one fails.
-func runSuite(suite string, race bool, r *report) error {
+func runSuite(name string, race bool, r *report) error {
+	selected, err := newSuite(name, race)
+	if err != nil {
+		return err
+	}
 	packages, err := load(".")
 	if err != nil {
 		return err
 	}
-	batches := plan(packages, suite, race)
+	batches := plan(packages, selected)
 	for _, b := range batches {
 		r.expect(len(b.packages), b.tests)
 	}
 	fmt.Printf("compiling and running %d tests\n", len(r.pending))
 	s, errs := newSchedule(runtime.GOMAXPROCS(0)), make([]error, len(batches))
 	for i, b := range batches {
-		s.start(b, func(ended func()) { errs[i] = run(goTest(suite, b), r, ended) })
+		s.start(b, func(ended func()) { errs[i] = run(goTest(name, b), r, ended) })
 	}
 	s.wait()
 	return errors.Join(errs...)
@@ -61,11 +66,15 @@ func runSuite(suite string, race bool, r *report) error {
 // goTest returns a batch's command. It runs two packages for each core, because many wait for disks
 // and other programs. It leaves vet to make check.
 func goTest(suite string, b *batch) *exec.Cmd {
-	cmd := exec.Command("go", "test", "-json", "-vet=off", "-timeout=30m", "-p", strconv.Itoa(2*runtime.GOMAXPROCS(0)))
+	timeout := "-timeout=10m"
+	if parts[suite] != nil {
+		timeout = "-timeout=20m" // all tests of a large package, or with the race detector, need more on a slow machine
+	}
+	cmd := exec.Command("go", "test", "-json", "-vet=off", timeout, "-p", strconv.Itoa(2*runtime.GOMAXPROCS(0)))
 	switch suite {
 	case shortSuite:
 		cmd.Args = append(cmd.Args, "-short")
-	case checkSuite:
+	case checkTier:
 		cmd.Args = append(cmd.Args, "-count=1") // the cache of results misses the files that go commands read
 	}
 	cmd.Args = append(cmd.Args, b.args()...)

@@ -17,14 +17,13 @@ type batch struct {
 
 // plan returns the batches that run each test of a suite once. Large packages begin early, so that
 // none keeps a single core busy at the end.
-func plan(packages []*pkg, suite string, race bool) (batches []*batch) {
+func plan(packages []*pkg, s suite) (batches []*batch) {
 	byTurn := func(a, b *pkg) int { return cmp.Or(a.turn()-b.turn(), len(b.tests)-len(a.tests)) }
 	for _, p := range slices.SortedStableFunc(slices.Values(packages), byTurn) {
 		for _, raced := range []bool{true, false} {
 			own := &batch{race: raced, alone: p.alone, packages: []string{p.ImportPath}, runs: map[string]bool{}}
 			for name, t := range p.tests {
-				inSuite := t.suite == suite || suite == shortSuite && !strings.Contains(p.ImportPath, "/cli/test/")
-				if own.runs[name] = inSuite && raced == (race && !t.noRace); own.runs[name] {
+				if own.runs[name] = s.runs(p, t, raced); own.runs[name] {
 					own.tests = append(own.tests, testName{p.ImportPath, name})
 				}
 			}

@@ -20,6 +20,20 @@ func module(t *testing.T, files map[string]string) ([]*pkg, error) {
 	return load(dir)
 }
 
+// calls returns the arguments of a suite's calls of go test.
+func calls(t *testing.T, packages []*pkg, name string, race bool) string {
+	t.Helper()
+	s, err := newSuite(name, race)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var all []string
+	for _, b := range plan(packages, s) {
+		all = append(all, strings.Join(b.args(), " "))
+	}
+	return strings.Join(all, "; ")
+}
+
 func TestPlan(t *testing.T) {
 	packages, err := module(t, map[string]string{
 		"a/a_test.go": "package a\nfunc TestMain()\nfunc Testify()\nfunc FuzzA()\n//zankv:test system\nfunc TestS3()\n" +
@@ -40,17 +54,13 @@ func TestPlan(t *testing.T) {
 		race  bool
 		want  string
 	}{
-		{mainSuite, false, "-skip=^(TestS3)$ m/b m/a; m/namesake; " + tail},
-		{mainSuite, true, "-race -skip=^(TestB|TestS3)$ m/b m/a; -skip=^(TestRacy)$ m/b; -race m/namesake; " + tail},
-		{systemSuite, true, "-race -skip=^(Example|FuzzA)$ m/a; " + php},
-		{shortSuite, false, "m/b m/a m/namesake"},
-		{checkSuite, false, ""},
+		{mainTier, false, "-skip=^(TestS3)$ m/b m/a; m/namesake; " + tail},
+		{mainTier, true, "-race -skip=^(TestB|TestS3)$ m/b m/a; -skip=^(TestRacy)$ m/b; -race m/namesake; " + tail},
+		{systemTier, true, "-race -skip=^(Example|FuzzA)$ m/a; " + php},
+		{shortSuite, false, "-skip=^(TestS3)$ m/b m/a; m/namesake"},
+		{checkTier, false, ""},
 	} {
-		var calls []string
-		for _, b := range plan(packages, c.suite, c.race) {
-			calls = append(calls, strings.Join(b.args(), " "))
-		}
-		if got := strings.Join(calls, "; "); got != c.want {
+		if got := calls(t, packages, c.suite, c.race); got != c.want {
 			t.Errorf("%s, race %t:\n got %s\nwant %s", c.suite, c.race, got, c.want)
 		}
 	}

@@ -1,4 +1,4 @@
 // Package sentinel tests the Sentinel ports against Redis's own Sentinel, and with stock clients.
 //
-//zankv:test system alone norace
+//zankv:test release alone norace
 package sentinel

@@ -1,4 +1,4 @@
 // Package states holds topics of state records to the store, with a real broker. zankv-cdc verify is the oracle.
 //
-//zankv:test system norace
+//zankv:test release norace
 package states

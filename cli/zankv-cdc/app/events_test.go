@@ -64,8 +64,6 @@ func writeAll(t *testing.T, c *nodeCluster, rng *rand.Rand, n int) {
 
 // TestChangesForOthers checks all that other programs rely on to read changes, with lines of every
 // kind: the JSON Schema, and the examples that fold changes into the content of the store.
-//
-//zankv:test system
 func TestChangesForOthers(t *testing.T) {
 	c := newNodeCluster(t, "dc-a", 2)
 	rng := rand.New(rand.NewPCG(testkit.Seed(t), 1))

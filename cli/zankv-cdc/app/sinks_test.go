@@ -71,7 +71,7 @@ func unconditional(t *testing.T, s *s3test.Server) string {
 
 // create and update refuse a sink in which changes would be lost or repeated, and define nothing.
 //
-//zankv:test system
+//zankv:test release
 func TestUnfitSinks(t *testing.T) {
 	bucket, broker := s3test.Start(t), startNATS(t)
 	t.Setenv("ZANKV_NODES", newNodeCluster(t, "dc-a", 2).grpc)

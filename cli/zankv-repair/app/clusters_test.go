@@ -1,4 +1,4 @@
-//zankv:test first norace
+//zankv:test system norace
 package app
 
 import (

@@ -40,7 +40,7 @@ func examine(t *testing.T, s *pairtest.Side) (now, late doctor.Report) {
 	return now, late
 }
 
-//zankv:test system
+//zankv:test release
 func TestLinksThroughKafka(t *testing.T) {
 	testkit.NeedsProcess(t)
 	t.Parallel()

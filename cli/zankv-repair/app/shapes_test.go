@@ -82,8 +82,6 @@ func forget(t *testing.T, in *pairtest.Side, other string) {
 }
 
 // dc-a feeds dc-b and dc-c, and dies while dc-c is ahead.
-//
-//zankv:test system
 func TestLossOfAnotherSurvivor(t *testing.T) {
 	t.Parallel()
 	pairtest.Bubble(t, func(t *testing.T) {
@@ -144,8 +142,6 @@ func TestLossOfAnotherSurvivor(t *testing.T) {
 }
 
 // dc-a feeds dc-b and dc-c, dc-b feeds dc-c too, and dc-a dies while dc-b is ahead.
-//
-//zankv:test system
 func TestLastWritesReachTheThird(t *testing.T) {
 	t.Parallel()
 	pairtest.Bubble(t, func(t *testing.T) {
@@ -202,8 +198,6 @@ func TestLastWritesReachTheThird(t *testing.T) {
 }
 
 // The changes of dc-c reach dc-b through dc-a. The link that a node runs dials TCP, so this needs loopback.
-//
-//zankv:test system
 func TestChainOfClusters(t *testing.T) {
 	t.Parallel()
 	a, b, c := three(t)

@@ -98,6 +98,7 @@ func TestTimeLimit(t *testing.T) {
 
 func smallMemory(c *Call) { c.Memory = 20 << 20 }
 
+//zankv:test system
 func TestMemoryLimit(t *testing.T) {
 	m := newMachine(t)
 	for _, code := range []string{
@@ -121,6 +122,8 @@ func TestMemoryLimit(t *testing.T) {
 }
 
 // Neither garbage nor the indexes that a table skips reach the memory limit.
+//
+//zankv:test system
 func TestWithinMemoryLimit(t *testing.T) {
 	m := newMachine(t)
 	for _, code := range []string{
@@ -139,6 +142,8 @@ func TestWithinMemoryLimit(t *testing.T) {
 
 // Long strings that differ in few bytes take linear time: with Lua's own hash, minutes. Equal ones are
 // one key, also when the collector was about to free the first.
+//
+//zankv:test system
 func TestLongStrings(t *testing.T) {
 	const code = `
 		local half, t = string.rep('x', 100), {}
@@ -159,6 +164,8 @@ func TestLongStrings(t *testing.T) {
 }
 
 // The process returns a script's memory to the operating system, also after the memory limit.
+//
+//zankv:test system
 func TestMemoryIsReturned(t *testing.T) {
 	resident := func() (bytes int) {
 		debug.FreeOSMemory()
@@ -179,6 +186,8 @@ func TestMemoryIsReturned(t *testing.T) {
 }
 
 // A machine keeps compiled scripts up to a bound, and no large buffer.
+//
+//zankv:test system
 func TestMachineStaysSmall(t *testing.T) {
 	m := newMachine(t)
 	const small = "return gcinfo() < 20 * 1024"
@@ -325,6 +334,8 @@ func newLibrary(t testing.TB, code string) *Library {
 
 // A library's code runs once, so its variables last. It runs again after a call that passed the memory
 // limit or kept too much.
+//
+//zankv:test system
 func TestLibraryRunsOnce(t *testing.T) {
 	l := newLibrary(t, `#!lua name=l
 		local n, kept = 0

@@ -1,3 +1,4 @@
+//zankv:test concurrent
 package preload
 
 import (

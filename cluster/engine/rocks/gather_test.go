@@ -129,6 +129,8 @@ func TestManyPiles(t *testing.T) {
 
 // TestGetsBesidePiles reads a counter while its piles come and go. It is never older than a write
 // that has returned.
+//
+//zankv:test system
 func TestGetsBesidePiles(t *testing.T) {
 	e := openGathering(t, newShared(t))
 	var written atomic.Int64

@@ -44,15 +44,19 @@ func crash(t testing.TB, _ engine.Engine, dir, to string, _ *rand.Rand) {
 	}
 }
 
+//zankv:test system
 func TestConformance(t *testing.T) {
 	conform(t, 0, func(e *rocks.Engine) engine.Engine { return e })
 }
 
+//zankv:test system
 func TestConformanceWhileGathering(t *testing.T) {
 	conform(t, 0, func(e *rocks.Engine) engine.Engine { return rocks.Gathering{Engine: e} })
 }
 
 // The smaller cache keeps no block.
+//
+//zankv:test system
 func TestConformanceOnASlowDisk(t *testing.T) {
 	conform(t, 64<<10, rocks.Slow)
 	conform(t, 1, rocks.Slow)

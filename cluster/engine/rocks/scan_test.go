@@ -87,6 +87,8 @@ func scan(t *testing.T, e *Engine, backward bool, during func()) (keys int, err 
 
 // TestScanOverDamage damages a block of the second table file. RocksDB before 8.7 ended a forward
 // scan before that file without an error.
+//
+//zankv:test system
 func TestScanOverDamage(t *testing.T) {
 	e, files := openTables(t, Options{})
 	f, err := os.OpenFile(filepath.Join(e.dir, files[1].Name), os.O_RDWR, 0)
@@ -117,6 +119,8 @@ func TestScanOverDamage(t *testing.T) {
 
 // TestScanWithoutDescriptors exhausts the process's file descriptors during a scan that still has
 // to open table files.
+//
+//zankv:test system
 func TestScanWithoutDescriptors(t *testing.T) {
 	e, _ := openTables(t, Options{OpenFiles: 20})
 	var old syscall.Rlimit

@@ -42,7 +42,6 @@ func startMember(t *testing.T, name string, client, peer url.URL, initial, state
 	return e
 }
 
-//zankv:test system
 func TestMemberLosesItsDisk(t *testing.T) {
 	t.Parallel()
 	ports, err := freeport.Find(6)

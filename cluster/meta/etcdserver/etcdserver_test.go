@@ -1,3 +1,4 @@
+//zankv:test system
 package etcdserver
 
 import (

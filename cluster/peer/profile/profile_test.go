@@ -102,6 +102,7 @@ func TestMergesInAnyOrder(t *testing.T) {
 	})
 }
 
+//zankv:test system
 func TestRevocationOutlastsManyOthers(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		old, survivor := newCluster(t, "old", true), newCluster(t, "survivor", true)

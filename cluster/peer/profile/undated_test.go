@@ -84,6 +84,7 @@ func TestUndatedSettingsOfTwoOpenClusters(t *testing.T) {
 	})
 }
 
+//zankv:test system
 func TestUndatedUserMayHaveBeenDeleted(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		old, busy := upgraded(t, "old", true, "on", ""), newCluster(t, "busy", true)

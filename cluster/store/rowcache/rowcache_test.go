@@ -1,3 +1,4 @@
+//zankv:test concurrent
 package rowcache
 
 import (
@@ -14,6 +15,8 @@ func number(n int) []byte { return binary.BigEndian.AppendUint64(nil, uint64(n))
 
 // TestNeverStale fills the cache several times over, from two goroutines with keys of their own. Small
 // values fill the index first, and large ones the ring.
+//
+//zankv:test system
 func TestNeverStale(t *testing.T) {
 	seed := testkit.Seed(t)
 	noise := make([]byte, 2*MaxEntry)

@@ -74,6 +74,8 @@ func TestDeadEntriesBorrowNothing(t *testing.T) {
 }
 
 // TestNeverStaleUnderLoans resizes the shards at all states of their rings, beside a prefetcher.
+//
+//zankv:test system
 func TestNeverStaleUnderLoans(t *testing.T) {
 	const keys, steps = 20_000, 200_000
 	r, c := rand.New(rand.NewPCG(testkit.Seed(t), 0)), New(0, 96*mib)

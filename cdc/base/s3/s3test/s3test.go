@@ -57,8 +57,8 @@ func StartTLS(t *testing.T) *Server {
 func start(t *testing.T, secure bool) *Server {
 	t.Helper()
 	testkit.NeedsProcess(t)
-	if os.Getenv("ZANKV_SUITE") == "main" {
-		t.Fatal("s3test: `make test` installs no S3 server: declare this test with //zankv:test system")
+	if suite := os.Getenv("ZANKV_SUITE"); suite == "main" || suite == "system" {
+		t.Fatal("s3test: only `make test-release` installs an S3 server: declare this test with //zankv:test release")
 	}
 	Login(t, accessKey, secretKey)
 	dir := t.TempDir()

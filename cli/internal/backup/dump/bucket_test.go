@@ -26,7 +26,7 @@ func machine(t *testing.T) {
 // TestBucket breaks off a run at the upload. The next one completes it, and the bucket then has the
 // same as a folder.
 //
-//zankv:test system
+//zankv:test release
 func TestBucket(t *testing.T) {
 	server := s3test.Start(t)
 	machine(t)
@@ -80,7 +80,7 @@ func TestBucket(t *testing.T) {
 
 // TestBucketLock lets a run on one machine die. Another machine waits until its lock is old.
 //
-//zankv:test system
+//zankv:test release
 func TestBucketLock(t *testing.T) {
 	server := s3test.Start(t)
 	machine(t)
@@ -141,7 +141,7 @@ func TestBucketLock(t *testing.T) {
 
 // TestParts removes what an interrupted upload has left in the bucket.
 //
-//zankv:test system
+//zankv:test release
 func TestParts(t *testing.T) {
 	server := s3test.Start(t)
 	w := newWorld(t, six(0))

@@ -34,7 +34,7 @@ var allBounds = []bounds{
 	{name: "two switches and a failover", begins: 2, takes: 1},
 }
 
-//zankv:test norace
+//zankv:test system norace
 func TestModel(t *testing.T) {
 	for _, b := range allBounds[:min(testkit.Rounds(t, 4), len(allBounds))] {
 		t.Run(b.name, func(t *testing.T) {

@@ -1,4 +1,4 @@
-//zankv:test first
+//zankv:test system
 package switchover_test
 
 import (

@@ -1,0 +1,26 @@
+# The last tier of tests, a job for each part. actionlint accepts this file, but it hasn't run on a hosted service.
+name: Nightly
+
+on:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test-release:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [node, streams, tools, clients, e2e, crashes, faults, formats, install, drills1, drills2]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # tests build earlier releases
+          persist-credentials: false
+      # Some tests create network namespaces and control groups, which needs root.
+      - run: sudo CI=true make deps build test-release PART=${{ matrix.part }}
