@@ -3,6 +3,7 @@ package pairtest
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,12 +41,16 @@ func worldOf(t testing.TB) *world {
 	return &world{}
 }
 
+var bubbles atomic.Int64
+
 // Bubble is a testkit.Bubble in which NewSide and New start their clusters on a network in memory.
 func Bubble(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	testkit.Bubble(t, func(t *testing.T) {
 		// The clock stops when the test ends, and some goroutines of libraries end only after a pause.
 		t.Cleanup(func() { time.Sleep(time.Minute) })
+		// Tools name files by the time, and tests share the working directory. So each bubble has a day of its own.
+		time.Sleep(time.Duration(bubbles.Add(1)) * 24 * time.Hour)
 		network := memnet.New()
 		office := network.Host()
 		enter(t, &world{network: network, office: office, sites: []*memnet.Host{office}})
