@@ -15,7 +15,9 @@ var parts = map[string][]string{
 	"node":    {"cluster", "wal"},
 	"streams": {"backupfmt", "cdc", "conflict", "deployments", "replay", "cli/test/kafkatest", "cli/test/states"},
 	"tools":   {"cli"},
-	"clients": {"cli/test/conformance", "cli/test/costs", "cli/test/importtest", "cli/test/psynctest", "cli/test/sentinel"},
+	"clients": {
+		"cli/test/conformance", "cli/test/costs", "cli/test/importtest", "cli/test/psynctest", "cli/test/sentinel",
+	},
 	"e2e":     {"cli/test/e2e"},
 	"crashes": {"cli/test/bound", "cli/test/mainjob", "cli/test/processes", "cli/test/robustness"},
 	"faults":  {"cli/test/drills", "cli/test/faults", "cli/test/shapes"},

@@ -12,7 +12,8 @@ import (
 //
 // The view alone proves little. A leader is announced when it is elected, but serves only after it has applied an
 // entry of its term. After a restart, the view still names the leaders of the previous run.
-func (t *Table) SettledLeaders(view *meta.View, self meta.NodeID, home string) (map[meta.PartitionID]meta.NodeID, error) {
+func (t *Table) SettledLeaders(view *meta.View, self meta.NodeID, home string,
+) (map[meta.PartitionID]meta.NodeID, error) {
 	if view == nil || view.Namespaces[home] == nil {
 		return nil, fmt.Errorf("namespace %s: %w", home, meta.ErrNotFound)
 	}
