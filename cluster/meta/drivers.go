@@ -36,6 +36,8 @@ type DriversView struct {
 	Leader string
 	// Records is what elected drivers stored for their successors.
 	Records map[string][]byte
+	// Frozen means that the store can't be reached, so the view may be out of date.
+	Frozen bool
 }
 
 // LeadingDriver returns the elected driver, or nil.

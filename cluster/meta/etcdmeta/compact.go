@@ -90,13 +90,12 @@ func (c *compactor) round(now time.Time) error {
 }
 
 func (c *compactor) compact(upTo int64) error {
-	ctx, cancel := context.WithTimeout(c.ctx, c.opts.RequestTimeout)
-	defer cancel()
-	_, err := c.client.Compact(ctx, upTo)
-	if err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
-		return c.unavailable("compact up to revision "+strconv.FormatInt(upTo, 10), err)
+	what := "compact up to revision " + strconv.FormatInt(upTo, 10)
+	_, err := send(c.ctx, c.Store, what, func(ctx context.Context) (any, error) { return c.client.Compact(ctx, upTo) })
+	if errors.Is(err, rpctypes.ErrCompacted) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // alone reports whether etcd holds only metadata of ZanKV clusters. It returns false if the user

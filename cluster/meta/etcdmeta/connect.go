@@ -71,13 +71,14 @@ func (s *Store) connect(config *clientv3.Config) {
 }
 
 func (s *Store) dial(config *clientv3.Config) error {
-	config.Context = s.ctx
+	config.Context = clientv3.WithRequireLeader(s.ctx) // for the login
 	client, err := clientv3.New(*config)
 	if err != nil {
 		return err
 	}
 	s.client = client
 	close(s.connected)
+	s.wg.Go(func() { s.endpoints.watch(s.ctx, client, s.log) })
 	return nil
 }
 
@@ -93,21 +94,6 @@ func (s *Store) etcd(ctx context.Context) (*clientv3.Client, error) {
 		err = *refusal
 	}
 	return nil, s.unavailable("connect", err)
-}
-
-// grant requests a lease.
-func (s *Store) grant(ctx context.Context, ttl time.Duration) (clientv3.LeaseID, error) {
-	ctx, cancel := s.request(ctx)
-	defer cancel()
-	client, err := s.etcd(ctx)
-	if err != nil {
-		return 0, err
-	}
-	r, err := client.Grant(ctx, int64(ttl/time.Second))
-	if err != nil {
-		return 0, s.unavailable("lease", err)
-	}
-	return r.ID, nil
 }
 
 // Refused sends etcd one request. If etcd refuses this process, because of the user, the password
@@ -133,7 +119,7 @@ var errHandshake = errors.New("etcd and this process don't accept each other's T
 
 // explain adds the TLS problem to a timeout error if there is one, because etcd's library hides it.
 func (s *Store) explain(err error) error {
-	if !errors.Is(err, context.DeadlineExceeded) || s.tls == nil || s.ctx.Err() != nil {
+	if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, errAway) || s.tls == nil || s.ctx.Err() != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, s.opts.RequestTimeout)

@@ -77,11 +77,10 @@ func (p *driversPicture) reset() {
 func (p *driversPicture) pressing() bool { return true }
 
 func (p *driversPicture) show(at moment) {
-	if at.frozen {
-		return
-	}
 	p.shift.Store(at.shown - at.revision)
-	p.publish(meta.NewDriversView(at.shown, slices.Collect(maps.Values(p.present)), p.leader, p.records))
+	v := meta.NewDriversView(at.shown, slices.Collect(maps.Values(p.present)), p.leader, p.records)
+	v.Frozen = at.frozen
+	p.publish(v)
 }
 
 func (p *driversPicture) apply(c change) error {

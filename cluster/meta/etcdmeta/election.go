@@ -60,12 +60,7 @@ func (c *candidacy) Close(ctx context.Context) error {
 	if c.lease == 0 || s.ctx.Err() != nil {
 		return nil
 	}
-	ctx, cancel := s.request(ctx)
-	defer cancel()
-	if _, err := s.client.Revoke(ctx, c.lease); err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {
-		return s.unavailable("end candidacy of "+c.driver.ID, err)
-	}
-	return nil
+	return s.revoke(ctx, "end candidacy of "+c.driver.ID, c.lease)
 }
 
 // run renews the lease and takes part in elections until life ends. It holds an election as soon as
@@ -144,19 +139,13 @@ func (c *candidacy) renew(life context.Context) error {
 
 // keepAlive renews the lease. It sets the lease to 0 if etcd has ended it.
 func (c *candidacy) keepAlive(ctx context.Context) error {
-	s := c.drivers.store
-	ctx, cancel := s.request(ctx)
-	defer cancel()
-	_, err := s.client.KeepAliveOnce(ctx, c.lease)
+	err := c.drivers.store.keepAlive(ctx, c.lease)
 	if errors.Is(err, rpctypes.ErrLeaseNotFound) {
 		c.lease = 0
 		c.end("etcd ended the lease")
 		return nil
 	}
-	if err != nil {
-		return s.unavailable("keep lease alive", err)
-	}
-	return nil
+	return err
 }
 
 // stand takes the office if it is free, and makes sure that the driver is registered. If the answer

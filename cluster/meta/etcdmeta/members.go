@@ -34,19 +34,19 @@ func (s *Store) Usage(ctx context.Context) (meta.Usage, error) {
 // usage asks the members. etcd 3.5.28 to 3.5.31 and 3.6.0 to 3.6.11 show their status only to root.
 func (s *Store) usage(ctx context.Context, client *clientv3.Client) (meta.Usage, error) {
 	u := meta.Usage{QuotaBytes: s.opts.QuotaBytes}
-	switch alarms, err := client.AlarmList(ctx); {
+	switch alarms, err := sendRepeatable(ctx, s, "list alarms", client.AlarmList); {
 	case denied(err):
 		u.Unasked = []string{"alarms"}
 	case err != nil:
-		return u, s.unavailable("list alarms", err)
+		return u, err
 	default:
 		for _, a := range alarms.Alarms {
 			u.Alarms = append(u.Alarms, a.Alarm.String())
 		}
 	}
-	list, err := client.MemberList(ctx)
+	list, err := sendRepeatable(ctx, s, "list members", client.MemberList)
 	if err != nil {
-		return u, s.unavailable("list members", err)
+		return u, err
 	}
 	answers := s.askMembers(ctx, client, list.Members)
 	for _, m := range list.Members {
@@ -201,6 +201,7 @@ func toReplace(members []meta.Member, name string, peers []string) (old meta.Mem
 // renewMember removes a member and adds one with its peer URLs, as far as that hasn't been done. It returns
 // the members.
 func (s *Store) renewMember(ctx context.Context, old meta.Member) ([]*etcdserverpb.Member, error) {
+	ctx = clientv3.WithRequireLeader(ctx)
 	for {
 		list, err := s.client.MemberList(ctx)
 		if err != nil {
@@ -216,7 +217,8 @@ func (s *Store) renewMember(ctx context.Context, old meta.Member) ([]*etcdserver
 			return list.Members, nil
 		}
 		// etcd changes its members only after the others have been connected for some seconds.
-		if err != nil && (!errors.Is(err, rpctypes.ErrUnhealthy) || wait.For(ctx, retryEvery) != nil) {
+		passes := errors.Is(err, rpctypes.ErrUnhealthy) || errors.Is(err, rpctypes.ErrNoLeader)
+		if err != nil && (!passes || wait.For(ctx, retryEvery) != nil) {
 			return nil, err
 		}
 	}

@@ -42,20 +42,25 @@ func startMember(t *testing.T, name string, client, peer url.URL, initial, state
 	return e
 }
 
-func TestMemberLosesItsDisk(t *testing.T) {
-	t.Parallel()
+// startMembers starts three members. at returns their client URLs, followed by their peer URLs.
+func startMembers(t *testing.T) (members []*embed.Etcd, at func(int) url.URL, initial string) {
 	ports, err := freeport.Find(6)
 	if err != nil {
 		t.Fatal(err)
 	}
-	at := func(i int) url.URL {
+	at = func(i int) url.URL {
 		return url.URL{Scheme: "http", Host: net.JoinHostPort("127.0.0.1", fmt.Sprint(ports[i]))}
 	}
-	initial := fmt.Sprintf("e0=%s,e1=%s,e2=%s", new(at(3)), new(at(4)), new(at(5)))
-	var members []*embed.Etcd
+	initial = fmt.Sprintf("e0=%s,e1=%s,e2=%s", new(at(3)), new(at(4)), new(at(5)))
 	for i := range 3 {
 		members = append(members, startMember(t, fmt.Sprint("e", i), at(i), at(3+i), initial, "new"))
 	}
+	return members, at, initial
+}
+
+func TestMemberLosesItsDisk(t *testing.T) {
+	t.Parallel()
+	members, at, initial := startMembers(t)
 	s, err := Open(Options{Endpoints: []string{at(0).Host}, ClusterID: cluster}) // it finds the others by itself
 	if err != nil {
 		t.Fatal(err)

@@ -144,14 +144,8 @@ func (ses *session) renew(ctx context.Context) error {
 		if string(kv.Value) != ses.value || clientv3.LeaseID(kv.Lease) != ses.lease { // it comes from a backup
 			return ses.put(ctx, &revision)
 		}
-		ctx, cancel := s.request(ctx)
-		defer cancel()
-		_, err := s.client.KeepAliveOnce(ctx, ses.lease)
-		if err == nil {
-			return nil
-		}
-		if !errors.Is(err, rpctypes.ErrLeaseNotFound) {
-			return s.unavailable("keep lease alive", err)
+		if err := s.keepAlive(ctx, ses.lease); !errors.Is(err, rpctypes.ErrLeaseNotFound) {
+			return err
 		}
 	}
 	return ses.put(ctx, &revision)
@@ -184,12 +178,7 @@ func (ses *session) Close(ctx context.Context) error {
 	ses.once.Do(func() {
 		ses.cancel()
 		<-ses.done
-		s := ses.store
-		ctx, cancel := s.request(ctx)
-		defer cancel()
-		if _, e := s.client.Revoke(ctx, ses.lease); e != nil && !errors.Is(e, rpctypes.ErrLeaseNotFound) {
-			err = s.unavailable(fmt.Sprintf("end presence of node %d", ses.node.ID), e)
-		}
+		err = ses.store.revoke(ctx, fmt.Sprintf("end presence of node %d", ses.node.ID), ses.lease)
 	})
 	return err
 }

@@ -46,7 +46,8 @@
 //     write under the claim compares that revision.
 //
 // Concurrency: one goroutine follows etcd, each session has another, changefeeds have two,
-// placement drivers one and one for each candidate, and one compacts. Close waits for all of them.
+// placement drivers one and one for each candidate, one compacts, and one probes the members.
+// Close waits for all of them.
 //
 // Crash safety: this package keeps nothing on disk. A request whose answer was lost may have taken
 // effect; it returns meta.ErrUnavailable.
@@ -134,6 +135,7 @@ type Store struct {
 
 	tls       *tls.Config // nil for plain connections
 	connected chan struct{}
+	endpoints endpoints
 	refusal   atomic.Pointer[error] // the latest reason why there is no client
 
 	ctx    context.Context // done when the store is closed
@@ -210,34 +212,6 @@ func (s *Store) request(ctx context.Context) (context.Context, context.CancelFun
 	ctx, cancel := context.WithTimeout(ctx, s.opts.RequestTimeout)
 	stop := context.AfterFunc(s.ctx, cancel)
 	return ctx, func() { stop(); cancel() }
-}
-
-func (s *Store) get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
-	ctx, cancel := s.request(ctx)
-	defer cancel()
-	client, err := s.etcd(ctx)
-	if err != nil {
-		return nil, err
-	}
-	r, err := client.Get(ctx, key, opts...)
-	if err != nil {
-		return nil, s.unavailable("get "+key, err)
-	}
-	return r, nil
-}
-
-func (s *Store) txn(ctx context.Context, what string, cmps []clientv3.Cmp, then, otherwise []clientv3.Op) (*clientv3.TxnResponse, error) {
-	ctx, cancel := s.request(ctx)
-	defer cancel()
-	client, err := s.etcd(ctx)
-	if err != nil {
-		return nil, err
-	}
-	r, err := client.Txn(ctx).If(cmps...).Then(then...).Else(otherwise...).Commit()
-	if err != nil {
-		return nil, s.unavailable(what, err)
-	}
-	return r, nil
 }
 
 func (s *Store) unavailable(what string, err error) error {

@@ -117,7 +117,7 @@ func (t *claimKeeper) renew(l *lease, within time.Duration) {
 	ctx, cancel := context.WithTimeout(t.store.ctx, min(within, left))
 	defer cancel()
 	sent := time.Now()
-	_, err := t.store.client.KeepAliveOnce(ctx, l.id)
+	err := t.store.keepAlive(ctx, l.id)
 	switch {
 	case err == nil:
 		l.until = sent.Add(t.counts())

@@ -102,17 +102,29 @@ func (f *follower) follow() {
 
 // run lists the keys once and then watches them, until an error occurs.
 func (f *follower) run(log *slog.Logger) error {
-	if err := f.list(); err != nil {
-		if f.ctx.Err() == nil && f.setFrozen(true) {
-			f.publish()
-		}
-		return err
+	ctx, cancel := f.endpoints.away.until(f.ctx, errAway)
+	defer cancel()
+	err := f.list(ctx)
+	listed := err == nil
+	if listed {
+		err = f.watch(ctx, log)
 	}
+	if ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	if f.ctx.Err() == nil && (!listed || ctx.Err() != nil) && f.setFrozen(true) {
+		f.publish()
+	}
+	return err
+}
+
+// watch applies the changes after the listing. It ends if any member fails, because that may be the one that it uses.
+func (f *follower) watch(ctx context.Context, log *slog.Logger) error {
 	if f.trouble != "" {
 		f.trouble = ""
 		log.Info("metadata is followed again", "revision", f.revision)
 	}
-	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(f.ctx))
+	ctx, cancel := f.endpoints.dropped.until(clientv3.WithRequireLeader(ctx), errDropped)
 	var connection sync.WaitGroup
 	defer connection.Wait()
 	defer cancel()
@@ -146,7 +158,7 @@ func (f *follower) run(log *slog.Logger) error {
 			}
 		case <-soon:
 		case <-check.C:
-			if err := f.checkSame(); err != nil {
+			if err := f.checkSame(ctx); err != nil {
 				return err
 			}
 			continue
@@ -159,8 +171,8 @@ func (f *follower) run(log *slog.Logger) error {
 // checkSame detects that etcd was replaced. The watch alone might not notice for long, because it
 // waits for a revision that the new etcd hasn't reached. If etcd doesn't answer, checkSame returns
 // nil: the watch resumes by itself.
-func (f *follower) checkSame() error {
-	r, err := f.get(f.ctx, f.keys.clusterMeta())
+func (f *follower) checkSame(ctx context.Context) error {
+	r, err := f.get(ctx, f.keys.clusterMeta())
 	if err != nil {
 		return nil
 	}
@@ -198,8 +210,8 @@ func (f *follower) same(revision int64, clusterMetas []*mvccpb.KeyValue) error {
 }
 
 // list reads the range of keys, and ClusterMeta at the same revision.
-func (f *follower) list() error {
-	r, err := f.txn(f.ctx, "list "+f.what, nil, []clientv3.Op{
+func (f *follower) list(ctx context.Context) error {
+	r, err := f.txn(ctx, "list "+f.what, nil, []clientv3.Op{
 		clientv3.OpGet(f.keys.clusterMeta()),
 		clientv3.OpGet(f.from, clientv3.WithRange(f.to)),
 	}, nil)

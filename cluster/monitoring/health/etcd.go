@@ -70,7 +70,8 @@ func (e *Etcd) membersDown() []Finding {
 	return []Finding{{Code: EtcdMemberDown, Severity: Warning, Fails: true, patience: patienceElection,
 		Reason: fmt.Sprintf("etcd runs with %d of its %d members, without %s",
 			len(e.Members)-len(down), len(e.Members), strings.Join(down, " and ")),
-		Action: "start the member. If it has lost its disk, it needs a new identity first: zankv etcd replace NAME"}}
+		Action: "start the member, or repair the lines to its peer port. If it has lost its disk, it needs a new " +
+			"identity first: zankv etcd replace NAME"}}
 }
 
 func (e *Etcd) space() []Finding {
