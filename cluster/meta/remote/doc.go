@@ -5,7 +5,7 @@
 // views (as differences from the last one), the answers to requests, and an answer to a heartbeat
 // once a second. If the process claims a partition, the node claims it in its own registry under
 // the process's name and holds the claim for it. When the session ends, the process has lost all
-// its claims and looks for another node.
+// its claims and looks for another node. A node that has lost etcd ends its sessions, and takes none.
 //
 //	syncer ─ Registry ─ session ─ gRPC ─▶ Server ─▶ the node's registry ─▶ etcd
 //
@@ -23,7 +23,7 @@
 //  4. If a claim is granted after the process stopped waiting for it, the claim is released. So no
 //     claim is held for nobody.
 //  5. Views only move forward. If a new node lags behind the last view, its older views aren't
-//     shown. But if the cluster was set up anew, its views follow the old ones.
+//     shown. After three seconds they are, with higher revisions: the node only counts differently.
 //
 // Cost. A session takes a goroutine for each direction at both ends and a heartbeat a second,
 // however many partitions there are. For each saved progress the node compares that changefeed's

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -52,7 +53,7 @@ type Registry struct {
 	close context.CancelFunc
 	group sync.WaitGroup
 
-	// restarts counts how often the cluster was set up anew. ahead is added to the revisions since, so
+	// restarts counts how often the cluster was set up anew. ahead is added to the nodes' revisions, so
 	// that they continue.
 	restarts, ahead atomic.Int64
 
@@ -95,25 +96,27 @@ func (r *Registry) Close() error {
 // Restarts returns how often the cluster was found to be set up anew, without its changefeeds.
 func (r *Registry) Restarts() int64 { return r.restarts.Load() }
 
-// anewAfter is how long a node's view must be far behind before the cluster counts as set up anew. A
-// node that only lags catches up in that time.
+// anewAfter is how long a node's view must be behind before it is shown all the same. A node that only
+// lags catches up in that time.
 const anewAfter = 3 * time.Second
 
-// show publishes a session's latest view, unless the node is behind the last one.
+// show publishes a session's latest view, unless the node lags behind the last one. Nodes don't count
+// revisions alike: each adds some when it loses etcd, and a cluster that was set up anew begins again.
 func (r *Registry) show(f *follower) {
 	if f.latest == nil {
 		return
 	}
-	view, ahead, last := *f.latest, r.ahead.Load(), r.View().Revision
-	if view.Revision += ahead; view.Revision < last {
-		// A cluster that was set up anew counts its revisions from the beginning. 0 means that the node
-		// hasn't read anything yet.
-		if f.latest.Revision == 0 || time.Since(f.began) < anewAfter || f.latest.Revision > (last-ahead)/2 {
+	view, ahead, last := *f.latest, r.ahead.Load(), r.View()
+	view.Revision += ahead
+	if view.Revision < last.Revision || view.Revision == last.Revision && !reflect.DeepEqual(view.Feeds, last.Feeds) {
+		if f.latest.Revision == 0 || time.Since(f.began) < anewAfter { // with 0 the node hasn't read anything yet
 			return
 		}
-		r.ahead.Add(last + 1 - view.Revision)
-		r.restarts.Add(1)
-		view.Revision = last + 1
+		if f.latest.Revision <= (last.Revision-ahead)/2 {
+			r.restarts.Add(1)
+		}
+		r.ahead.Add(last.Revision + 1 - view.Revision)
+		view.Revision = last.Revision + 1
 	}
 	f.latest = nil
 	r.Publish(&view)

@@ -133,16 +133,24 @@ func (v *nodeSession) transmit() error {
 			if err := d.show(view); err != nil {
 				return err
 			}
+			if view.Frozen { // another node may reach etcd
+				return v.farewell("the node can't reach etcd")
+			}
 			watched, wait = nil, time.After(showEvery)
 		case <-wait:
 			watched, wait = views, nil
 		case <-v.server.ended.Done():
-			f := &remotepb.Farewell{Why: "the node ends"}
-			return v.stream.Send(&remotepb.ServerMessage{What: &remotepb.ServerMessage_Farewell{Farewell: f}})
+			return v.farewell("the node ends")
 		case <-v.ctx.Done():
 			return context.Cause(v.ctx)
 		}
 	}
+}
+
+// farewell asks the process to end the session.
+func (v *nodeSession) farewell(why string) error {
+	f := &remotepb.Farewell{Why: why}
+	return v.stream.Send(&remotepb.ServerMessage{What: &remotepb.ServerMessage_Farewell{Farewell: f}})
 }
 
 // receive handles the process's messages until the stream ends.

@@ -104,6 +104,8 @@ func (s *Server) enter() error {
 	switch {
 	case s.mu.closed:
 		return status.Error(codes.Unavailable, "changefeed registry: this node is about to end")
+	case s.o.Registry.View().Frozen:
+		return status.Error(codes.Unavailable, "changefeed registry: this node can't reach etcd")
 	case s.mu.sessions >= maxSessions:
 		return status.Errorf(codes.ResourceExhausted, "changefeed registry: %d processes have a session with this node: try another one", maxSessions)
 	}

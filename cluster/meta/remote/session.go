@@ -19,7 +19,6 @@ var (
 	// errNotSent: the session was over before the request was sent.
 	errNotSent  = errors.New("changefeed registry: not sent")
 	errClock    = errors.New("the node answered no heartbeat in time")
-	errFarewell = errors.New("the node ends")
 	errStranger = errors.New("it is a node of another cluster")
 )
 
@@ -227,7 +226,7 @@ func (s *session) take(m *remotepb.ServerMessage, f *follower) error {
 			f.latest = view
 		}
 	case *remotepb.ServerMessage_Farewell:
-		return errFarewell
+		return errors.New(what.Farewell.GetWhy())
 	}
 	s.registry.show(f) // after each message, because a view that is behind may have to wait
 	return nil
