@@ -97,6 +97,7 @@ type Group struct {
 	// what this replica has, so the leader's own index travels in its Index, which raft ignores.
 	// Otherwise a replica that waits for a snapshot would take itself to be up to date.
 	leaderCommit uint64
+	starvation   starvation
 	// durable holds the replicas' durable indexes during the node's write with the number durableIn.
 	durable   durable
 	durableIn uint64

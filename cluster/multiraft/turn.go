@@ -29,6 +29,7 @@ func (g *Group) heard(m *raftpb.Message) {
 			g.leaderCommit = max(g.leaderCommit, m.Commit)
 			if m.Type == raftpb.MsgHeartbeat {
 				g.leaderCommit = max(g.leaderCommit, m.Index)
+				g.checkStarved(m.Commit, m.Index)
 			}
 		}
 	}

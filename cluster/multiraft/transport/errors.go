@@ -73,8 +73,7 @@ func (s Status) String() string {
 	return fmt.Sprintf("status %d", uint16(s))
 }
 
-// mismatch reports whether retrying is useless until somebody changes the configuration or the
-// software.
+// mismatch reports whether retrying is useless until DNS, the configuration or the software changes.
 func (s Status) mismatch() bool {
 	return s == StatusVersion || s == StatusCluster || s == StatusNode
 }

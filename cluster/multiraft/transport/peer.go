@@ -84,7 +84,7 @@ func (p *outbound) failed(ctx context.Context, err error) {
 	}
 	p.t.reports.add(p.to)
 	if remote, ok := errors.AsType[*RemoteError](err); ok && remote.Status.mismatch() {
-		long := wait.Backoff{First: 10 * p.t.opts.MaxBackoff, Longest: 10 * p.t.opts.MaxBackoff, Jitter: true}
+		long := wait.Backoff{First: 3 * p.t.opts.MaxBackoff, Longest: 3 * p.t.opts.MaxBackoff, Jitter: true}
 		_ = long.Wait(ctx)
 		return
 	}

@@ -50,7 +50,7 @@ type Options struct {
 	WriteTimeout time.Duration
 	// MinBackoff and MaxBackoff bound the wait between two dials of an unreachable node (default 50
 	// ms and 1 s, both with jitter). After a mismatch (wrong cluster, node or version) the wait is
-	// ten times MaxBackoff.
+	// three times MaxBackoff.
 	MinBackoff, MaxBackoff time.Duration
 
 	// IncomingSnapshots and OutgoingSnapshots bound the number of concurrent transfers (default 2

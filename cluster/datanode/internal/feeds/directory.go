@@ -97,7 +97,10 @@ type source struct {
 func (s source) ClusterID() string { return s.feeds.o.ClusterID }
 
 // Led implements feed.LedSource. While the disk hangs, the replica may miss entries and elections.
-func (s source) Led() bool { return s.Leadership().Leader != 0 && !s.feeds.o.Latency.Hung() }
+func (s source) Led() bool {
+	l := s.Leadership()
+	return l.Leader != 0 && (l.Leading || !s.Group().Starved()) && !s.feeds.o.Latency.Hung()
+}
 
 // State implements feed.Source.
 func (s source) State() (feed.State, error) {
