@@ -106,17 +106,18 @@ func sooner(a, b time.Time) time.Time {
 
 // conn is one end of a connection.
 type conn struct {
-	host, peer    *Host
-	local, remote *net.TCPAddr
-	in, out       *pipe
+	host             *Host
+	dialer, listener *Host
+	local, remote    *net.TCPAddr
+	in, out          *pipe
 }
 
 func pair(a *Host, aAddr *net.TCPAddr, b *Host, bAddr *net.TCPAddr) (atA, atB *conn) {
 	toA, toB := &pipe{}, &pipe{}
-	return &conn{a, b, aAddr, bAddr, toA, toB}, &conn{b, a, bAddr, aAddr, toB, toA}
+	return &conn{a, a, b, aAddr, bAddr, toA, toB}, &conn{b, a, b, bAddr, aAddr, toB, toA}
 }
 
-func (c *conn) delay() time.Duration { return c.host.network.delay(c.host, c.peer) }
+func (c *conn) delay() time.Duration { return c.host.network.delay(c.dialer, c.listener) }
 
 // handshake waits for a round trip. If ctx ends first, it closes the connection.
 func (c *conn) handshake(ctx context.Context) error {
@@ -141,7 +142,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	p.Lock()
 	defer p.Unlock()
 	for {
-		obstacle := c.host.network.obstacle(c.host, c.peer)
+		obstacle := c.host.network.obstacle(c.dialer, c.listener)
 		arrived, next := p.arrivedLocked()
 		switch {
 		case p.readerClosed:
@@ -166,7 +167,7 @@ func (c *conn) Write(b []byte) (written int, err error) {
 	p.Lock()
 	defer p.Unlock()
 	for myTurn := false; ; {
-		obstacle := c.host.network.obstacle(c.host, c.peer)
+		obstacle := c.host.network.obstacle(c.dialer, c.listener)
 		switch {
 		case p.writerClosed:
 			return written, c.failure("write", net.ErrClosed)

@@ -7,12 +7,14 @@
 // A cut is silent, like a pulled cable: dials hang, and bytes stay in the sender's buffer until the
 // cut heals. [Host.Reset] is the loud failure.
 //
-// Hosts belong to sites. A cut and a delay hold between two sites, for all their hosts.
+// Hosts belong to sites. A cut and a delay hold between two sites, for all their hosts. A block
+// holds from one machine to another.
 //
 // All methods may be called concurrently.
 package memnet
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net"
@@ -36,10 +38,12 @@ type Network struct {
 		conns     map[*conn]bool
 		cut       map[[2]site]bool
 		delay     map[[2]site]time.Duration
+		blocked   map[[2]*Host]bool // by the machines that dial and listen
+		redirects map[int]int       // by port
 		isolated  map[*Host]bool
 		lastSite  site
 		lastPort  int
-		changed   signal // of cut and isolated
+		changed   signal // of cut, blocked and isolated
 	}
 }
 
@@ -48,6 +52,7 @@ func New() *Network {
 	n := &Network{}
 	n.mu.listeners, n.mu.conns = map[int]*listener{}, map[*conn]bool{}
 	n.mu.cut, n.mu.delay, n.mu.isolated = map[[2]site]bool{}, map[[2]site]time.Duration{}, map[*Host]bool{}
+	n.mu.blocked, n.mu.redirects = map[[2]*Host]bool{}, map[int]int{}
 	n.mu.lastPort = firstFreePort
 	return n
 }
@@ -58,6 +63,7 @@ type site int
 type Host struct {
 	network *Network
 	site    site
+	on      *Host // see Process; nil for a machine
 }
 
 // Host adds a host at a new site.
@@ -65,11 +71,34 @@ func (n *Network) Host() *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.mu.lastSite++
-	return &Host{n, n.mu.lastSite}
+	return &Host{network: n, site: n.mu.lastSite}
 }
 
 // Neighbour adds a host at the site of h.
-func (h *Host) Neighbour() *Host { return &Host{h.network, h.site} }
+func (h *Host) Neighbour() *Host { return &Host{network: h.network, site: h.site} }
+
+// Process adds a neighbour that shares the blocks of h.
+func (h *Host) Process() *Host { return &Host{h.network, h.site, h.machine()} }
+
+func (h *Host) machine() *Host { return cmp.Or(h.on, h) }
+
+// Block stops or restores the connections that h makes to another host, as a firewall does. To TCP, a line that
+// loses all packets in one direction is cut in both.
+func (h *Host) Block(to *Host, blocked bool) {
+	n := h.network
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.mu.blocked[[2]*Host{h.machine(), to.machine()}] = blocked
+	n.mu.changed.notify()
+}
+
+// Redirect makes new connections to an address reach the listener of another one. Both must have a port.
+func (n *Network) Redirect(address, to string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	port, _ := portOf(address)
+	n.mu.redirects[port], _ = portOf(to)
+}
 
 // Delay sets the time that bytes take between the sites of two hosts, in each direction. A dial takes twice as long.
 func (n *Network) Delay(a, b *Host, oneWay time.Duration) {
@@ -108,14 +137,14 @@ func (h *Host) Reset() {
 	conns := slices.Collect(maps.Keys(n.mu.conns))
 	n.mu.Unlock()
 	for _, c := range conns {
-		if c.host == h {
+		if c.dialer == h || c.listener == h { // h may have closed its end behind a cut
 			c.reset()
 		}
 	}
 }
 
-// obstacle returns nil if a reaches b. Otherwise it returns a channel that is closed when that may
-// have changed.
+// obstacle returns nil if the connections that a makes reach b. Otherwise it returns a channel that is closed
+// when that may have changed.
 func (n *Network) obstacle(a, b *Host) <-chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -123,7 +152,8 @@ func (n *Network) obstacle(a, b *Host) <-chan struct{} {
 }
 
 func (n *Network) obstacleLocked(a, b *Host) <-chan struct{} {
-	if a != b && (n.mu.cut[[2]site{a.site, b.site}] || n.mu.isolated[a] || n.mu.isolated[b]) {
+	cut := n.mu.cut[[2]site{a.site, b.site}] || n.mu.blocked[[2]*Host{a.machine(), b.machine()}]
+	if a != b && (cut || n.mu.isolated[a] || n.mu.isolated[b]) {
 		return n.mu.changed.next()
 	}
 	return nil
@@ -197,7 +227,7 @@ func (h *Host) connect(port int) (*conn, <-chan struct{}, error) {
 	n := h.network
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	l := n.mu.listeners[port]
+	l := n.mu.listeners[cmp.Or(n.mu.redirects[port], port)]
 	if l == nil {
 		return nil, nil, syscall.ECONNREFUSED
 	}
