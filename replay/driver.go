@@ -13,7 +13,8 @@ func init() { sink.Register(Scheme, driver) }
 // driver lets the changefeeds of a process write into other clusters. All its sinks confirm over
 // one client of the process's own cluster.
 func driver(o sink.Options) sink.Driver {
-	own := NewClient(ClientOptions{Nodes: o.Nodes, Dial: []grpc.DialOption{o.TLS.Own().Option()}, Logger: o.Logger})
+	home := []grpc.DialOption{o.TLS.Own().Option(), direct.PinTo(o.Cluster)}
+	own := NewClient(ClientOptions{Nodes: o.Nodes, Dial: home, Logger: o.Logger})
 	return sink.Driver{
 		Open: func(s *changefeed.Spec) (changefeed.Sink, error) {
 			c, err := ParseURI(s.SinkURI)

@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/keepalive"
 
+	"github.com/zankv/zankv/cdc/base/canvass"
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 )
@@ -29,17 +29,18 @@ const (
 type Options struct {
 	// Nodes are the gRPC addresses (host:port) of any nodes of the cluster.
 	Nodes []string
-	// AskWithin bounds each node's answer in Any and Topology; 0 means no limit.
+	// AskWithin bounds each node's answer in Ask, Any and Topology; 0 means no limit.
 	AskWithin time.Duration
 	// Patience is how long a call is repeated after its first failure; 0 means until its context ends.
 	Patience time.Duration
 	// Unattended also repeats calls whose failure is Unclear. A command leaves it off, because its
 	// user wants to read the error at once.
 	Unattended bool
-	// Locate asks a node for a partition's leader. nil takes the leader from the topology.
+	// Locate asks a node for a partition's leader, as a question of Ask. nil takes it from the topology.
 	Locate func(ctx context.Context, n Node, namespace string, partition uint32) (leader string, err error)
 
-	// GRPC are further options for gRPC connections. They override the client's own.
+	// GRPC are further options for gRPC connections. They override the client's own. A direct.Pin among them
+	// names the cluster, or learns it.
 	GRPC []grpc.DialOption
 	// Dial makes the connections for gRPC and HTTP; nil means TCP.
 	Dial direct.Dial
@@ -52,6 +53,7 @@ type Options struct {
 // Client is a client of one cluster.
 type Client struct {
 	o    Options
+	list canvass.List
 	pool direct.Pool
 	http *http.Client
 
@@ -72,10 +74,12 @@ type Node struct {
 func New(o Options) *Client {
 	o.Nodes = slices.Clone(o.Nodes)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	c := &Client{o: o, http: direct.HTTP(idleHTTP, o.Dial)}
+	pin := direct.PinIn(o.GRPC)
+	c := &Client{o: o, http: pin.HTTP(idleHTTP, o.Dial)}
+	c.list = canvass.List{Given: o.Nodes, Learned: c.learned, Pin: pin, Probe: question(c, c.probe)}
 	c.pool.Limit = o.MaxNodes
 	c.pool.Options = append([]grpc.DialOption{
-		o.Dial.Option(),
+		o.Dial.Option(), pin,
 		// A node that vanishes silently must not hold up a call without a deadline.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
 		// By default gRPC waits up to two minutes before it dials a failed node again.
@@ -115,38 +119,6 @@ func (c *Client) At(ctx context.Context, address string, within time.Duration,
 		defer cancel()
 	}
 	return do(ctx, Node{address, conn})
-}
-
-// Any calls one node after the other until a call succeeds or ctx ends. It goes on after a refusal,
-// because that node may be behind the others. If all calls fail, the error is Unanswered.
-func (c *Client) Any(ctx context.Context, do func(context.Context, Node) error) error {
-	var failed Unanswered
-	for _, address := range c.candidates() {
-		err := c.At(ctx, address, c.o.AskWithin, do)
-		if err == nil {
-			return nil
-		}
-		if failed = append(failed, &NodeError{address, err}); ctx.Err() != nil {
-			break
-		}
-	}
-	if failed == nil {
-		return errors.New("no address of a node is given")
-	}
-	return failed
-}
-
-// candidates returns the given nodes, followed by live ones from the last topology.
-func (c *Client) candidates() []string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	all := slices.Clone(c.o.Nodes)
-	for _, n := range c.mu.nodes {
-		if n.Alive && n.Grpc != "" && !slices.Contains(all, n.Grpc) && len(all) < len(c.o.Nodes)+maxLearned {
-			all = append(all, n.Grpc)
-		}
-	}
-	return all
 }
 
 // HTTPAddress returns a node's HTTP address as the last topology has it, or "".

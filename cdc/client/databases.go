@@ -60,8 +60,12 @@ var ErrOldRelease = errors.New("its nodes are of a release that can't create dat
 // if the namespace is missing or deleted, Refused if a namespace that is no database has the name.
 func (c *Client) OpenDatabase(ctx context.Context, home string, number int) error {
 	req := &replaypb.OpenDatabaseRequest{Namespace: home, Number: uint32(number)}
+	order, err := c.Order(ctx)
+	if err != nil {
+		return err
+	}
 	failed := ErrOldRelease
-	for _, address := range c.candidates() {
+	for _, address := range order {
 		// AskWithin is too short for a creation.
 		err := c.At(ctx, address, createWithin, func(ctx context.Context, n Node) error {
 			_, err := replaypb.NewReplayClient(n.Conn).OpenDatabase(ctx, req)
@@ -71,7 +75,7 @@ func (c *Client) OpenDatabase(ctx context.Context, home string, number int) erro
 			return nil
 		}
 		if status.Code(err) != codes.Unimplemented {
-			failed = &NodeError{address, err}
+			failed = &NodeError{Address: address, Err: err}
 			if Classify(err) == Final || ctx.Err() != nil {
 				break
 			}

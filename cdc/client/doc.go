@@ -1,9 +1,9 @@
 // Package client reaches a cluster through the gRPC addresses of some of its nodes. The tools, the
 // feed's readers and replication between clusters make their connections here.
 //
-// Model. Any node names the other nodes and the partitions' leaders. A Client asks the given nodes
-// in their order, and then those that it has learned. It remembers each leader until a call to that
-// leader fails.
+// Model. Any node names the other nodes and the partitions' leaders. A Client asks the given nodes,
+// and then those that it has learned; package canvass decides whose answer counts. It remembers each
+// leader until a call to that leader fails, or the leader has a doubt.
 //
 // Invariants:
 //

@@ -2,12 +2,12 @@ package client
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/base/canvass"
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/feed/feedpb"
@@ -31,35 +31,11 @@ func (e *NoPartition) Unwrap() error {
 		e.Namespace, e.Partitions, e.Partition)
 }
 
-// NodeError is the error of a call to a node. It prints the node's own message.
-type NodeError struct {
-	Address string
-	Err     error
-}
-
-func (e *NodeError) Error() string {
-	if st, ok := status.FromError(e.Err); ok {
-		return fmt.Sprintf("%s: %s (%s)", e.Address, st.Message(), st.Code())
-	}
-	return fmt.Sprintf("%s: %v", e.Address, e.Err)
-}
-
-// Unwrap returns the call's error.
-func (e *NodeError) Unwrap() error { return e.Err }
-
-// Unanswered has the errors of the nodes that were asked in vain, in that order. It is never empty.
-type Unanswered []*NodeError
-
-func (u Unanswered) Error() string { return errors.Join(u.Unwrap()...).Error() }
-
-// Unwrap returns the nodes' errors.
-func (u Unanswered) Unwrap() []error {
-	all := make([]error, len(u))
-	for i, e := range u {
-		all[i] = e
-	}
-	return all
-}
+// The errors of a call to one node, and of the calls to all.
+type (
+	NodeError  = canvass.Failure
+	Unanswered = canvass.Unanswered
+)
 
 // Class says whether it helps to repeat a failed call.
 type Class uint8

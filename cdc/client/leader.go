@@ -1,9 +1,14 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"slices"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/canvass"
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 )
@@ -28,26 +33,30 @@ func (c *Client) namespaceLocked(name string) *namespace {
 	return ns
 }
 
-// Topology asks Any node for the cluster's nodes and a namespace's partitions. For namespace "" it
+// Topology asks for the cluster's nodes and a namespace's partitions. For namespace "" it
 // returns the nodes and the names of the namespaces. The caller must not change the result.
 //
 // A node says that the namespace is unknown only if it has the cluster's metadata. So Unanswered
 // then has that error alone, and silent nodes don't hide it.
-func (c *Client) Topology(ctx context.Context, namespace string) (top *replaypb.TopologyResponse, err error) {
-	var unknown Unanswered
-	err = c.Any(ctx, func(ctx context.Context, n Node) (err error) {
-		top, err = replaypb.NewReplayClient(n.Conn).Topology(ctx, &replaypb.TopologyRequest{Namespace: namespace})
-		if p, ok := problem.Of(err); ok && p.Kind == problem.Unknown && unknown == nil {
-			unknown = Unanswered{{n.Address, err}}
+func (c *Client) Topology(ctx context.Context, namespace string) (*replaypb.TopologyResponse, error) {
+	ask := func(ctx context.Context, n Node) (*replaypb.TopologyResponse, error) {
+		return c.askTopology(ctx, n, namespace)
+	}
+	answers, err := canvass.Ask(ctx, &c.list, question(c, ask))
+	failed, _ := errors.AsType[Unanswered](err)
+	for _, e := range failed {
+		if p, ok := problem.Of(e.Err); ok && p.Kind == problem.Unknown {
+			return nil, Unanswered{e}
 		}
-		return err
-	})
-	if err != nil && unknown != nil {
-		return nil, unknown
 	}
 	if err != nil {
 		return nil, err
 	}
+	top := answers[0].Value
+	for _, other := range answers[1:] {
+		takeLeaders(top, other.Value)
+	}
+	c.list.Pin.Learn(top.Cluster)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	ns := c.namespaceLocked(namespace)
@@ -57,6 +66,30 @@ func (c *Client) Topology(ctx context.Context, namespace string) (top *replaypb.
 		ns.leaders[p.Number] = p.Leader
 	}
 	return top, nil
+}
+
+// askTopology asks one node. It checks the cluster, because a node of release 1.3.0 doesn't.
+func (c *Client) askTopology(ctx context.Context, n Node, namespace string) (*replaypb.TopologyResponse, error) {
+	top, err := replaypb.NewReplayClient(n.Conn).Topology(ctx, &replaypb.TopologyRequest{Namespace: namespace})
+	if err = cmp.Or(err, direct.CheckCluster(top.GetCluster(), c.list.Pin.Cluster())); err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(top.Partitions, func(p *replaypb.Partition) bool { return p.Leader == "" }) {
+		return top, canvass.ErrIncomplete
+	}
+	return top, nil
+}
+
+// takeLeaders completes a topology with another node's. Of two leaders, that of the higher term counts.
+func takeLeaders(top, other *replaypb.TopologyResponse) {
+	if len(other.Partitions) != len(top.Partitions) { // one of them hasn't seen a growth
+		return
+	}
+	for i, p := range other.Partitions {
+		if own := top.Partitions[i]; p.Leader != "" && (own.Leader == "" || p.Term > own.Term) {
+			top.Partitions[i] = p
+		}
+	}
 }
 
 // Recent is Topology for many goroutines that need it at once. One of them asks, and the others get
@@ -100,7 +133,11 @@ func (c *Client) TryLeader(ctx context.Context, call Call, do func(context.Conte
 	if err != nil {
 		return err
 	}
+	ctx, speaker := direct.WithSpeaker(ctx)
 	if err = c.At(ctx, asked, call.Within, do); err == nil {
+		if speaker.Doubt != "" { // any replica answers some calls, so a deposed leader would never refuse them
+			c.replaceLeader(call.Namespace, call.Partition, asked, "")
+		}
 		return nil
 	}
 	// Any other refusal shows that the node still leads.
@@ -137,9 +174,8 @@ func (c *Client) findLeader(ctx context.Context, namespace string, partition uin
 		return leader, nil
 	}
 	if c.o.Locate != nil {
-		err = c.Any(ctx, func(ctx context.Context, n Node) (err error) {
-			leader, err = c.o.Locate(ctx, n, namespace, partition)
-			return err
+		leader, err = Ask(ctx, c, func(ctx context.Context, n Node) (string, error) {
+			return c.o.Locate(ctx, n, namespace, partition)
 		})
 		if err == nil {
 			c.replaceLeader(namespace, partition, "", leader)
@@ -153,7 +189,7 @@ func (c *Client) findLeader(ctx context.Context, namespace string, partition uin
 	if int64(partition) >= int64(len(top.Partitions)) {
 		return "", &NoPartition{top.Cluster, namespace, partition, len(top.Partitions)}
 	}
-	if leader = c.Leader(namespace, partition); leader == "" {
+	if leader = cmp.Or(c.Leader(namespace, partition), top.Partitions[partition].Leader); leader == "" {
 		return "", ErrNoLeader
 	}
 	return leader, nil

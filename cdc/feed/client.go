@@ -103,6 +103,7 @@ func Open(ctx context.Context, cfg Config) (*Reader, error) {
 	}
 	cfg.Silence = cmp.Or(cfg.Silence, 15*time.Second)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.Dial = pinned(cfg.Dial)
 	r := &Reader{cfg: cfg}
 	r.ctx, r.cancel = context.WithCancel(ctx)
 	// A reader that stops at the end of the log wants all acknowledged writes, so it prefers the

@@ -35,10 +35,10 @@ func NewConsumers(nodes []string, dial ...grpc.DialOption) *Consumers {
 // locate asks a node for a partition's leader. If it knows none, any replica may know one by now.
 func locate(ctx context.Context, n client.Node, namespace string, partition uint32) (string, error) {
 	p, err := askPartition(ctx, n, namespace, partition)
-	if err != nil {
+	if p == nil {
 		return "", err
 	}
-	return cmp.Or(p.Leader, p.Replicas[0]), nil
+	return cmp.Or(p.Leader, p.Replicas[0]), err
 }
 
 // SetConsumer is Consumers.Set for a single call.

@@ -11,6 +11,8 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/base/canvass"
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/event/limits"
@@ -31,6 +33,7 @@ type search struct {
 
 	queue   []string // replicas still to be tried in this round
 	current string
+	unled   []string  // replicas that have refused in this round for lack of a leader
 	round   []error   // the errors of this round
 	since   time.Time // time of the first failure since the last success
 	rounds  int       // complete rounds since the last success
@@ -41,6 +44,7 @@ func (s *search) name() string { return fmt.Sprintf("%s-%d", s.namespace, s.part
 
 // succeeded resets the record of failures, because a replica has delivered something.
 func (s *search) succeeded() {
+	s.unled = nil
 	if !s.since.IsZero() {
 		s.queue, s.round, s.since, s.rounds, s.refused = nil, nil, time.Time{}, 0, 0
 	}
@@ -60,7 +64,7 @@ func (s *search) next(order func() ([]string, error)) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		s.queue = queue
+		s.queue, s.unled = queue, nil
 	}
 	s.current, s.queue = s.queue[0], s.queue[1:]
 	return s.current, nil
@@ -72,6 +76,10 @@ func (s *search) next(order func() ([]string, error)) (string, error) {
 func (s *search) failed(err error, passes func(*Error) bool, at string) error {
 	if ctxErr := s.ctx.Err(); ctxErr != nil {
 		return ctxErr
+	}
+	if errors.Is(err, errUnled) && !slices.Contains(s.unled, s.current) {
+		s.postpone()
+		return nil
 	}
 	problem, named := fromStatus(err)
 	if !named {
@@ -161,16 +169,17 @@ func (s *search) candidates() ([]string, error) {
 	return order, nil
 }
 
-// ask asks the configured nodes, one after the other, for the partition's replicas. It keeps no
+// ask asks the configured nodes for the partition's replicas. It keeps no
 // connection: a process has a reader for each partition, and they rarely ask.
 func (s *search) ask() (p *feedpb.Partition, err error) {
 	nodes := client.New(client.Options{Nodes: s.nodes, AskWithin: peerTimeout, GRPC: s.dial})
 	defer nodes.Close()
-	err = nodes.Any(s.ctx, func(ctx context.Context, n client.Node) (err error) {
-		s.current = n.Address
-		p, err = askPartition(ctx, n, s.namespace, s.partition)
-		return err
+	p, err = client.Ask(s.ctx, nodes, func(ctx context.Context, n client.Node) (*feedpb.Partition, error) {
+		return askPartition(ctx, n, s.namespace, s.partition)
 	})
+	if all, ok := errors.AsType[client.Unanswered](err); ok {
+		s.current = all[len(all)-1].Address
+	}
 	return p, unanimous(err)
 }
 
@@ -192,7 +201,8 @@ func unanimous(err error) error {
 	return errors.New(errors.Join(failures...).Error())
 }
 
-// askPartition asks a node for the addresses of a partition's replicas. There is at least one.
+// askPartition asks a node for the addresses of a partition's replicas. There is at least one. If the node
+// knows no leader, they come with canvass.ErrIncomplete.
 func askPartition(ctx context.Context, n client.Node, namespace string, partition uint32) (*feedpb.Partition, error) {
 	resp, err := feedpb.NewFeedClient(n.Conn).Partitions(ctx, &feedpb.PartitionsRequest{Namespace: namespace})
 	if problem, ok := fromStatus(err); ok {
@@ -202,7 +212,11 @@ func askPartition(ctx context.Context, n client.Node, namespace string, partitio
 		return nil, fmt.Errorf("feed: ask %s for the partitions of %s: %w", n.Address, namespace, err)
 	}
 	for _, p := range resp.Partitions {
-		if p.Number == partition && len(p.Replicas) > 0 {
+		switch {
+		case p.Number != partition || len(p.Replicas) == 0:
+		case p.Leader == "":
+			return p, canvass.ErrIncomplete
+		default:
 			return p, nil
 		}
 	}
@@ -228,7 +242,7 @@ func connect[T any](s *search, address string, silence time.Duration, method str
 	if err != nil {
 		return nil, errors.Join(err, own.Close())
 	}
-	ctx, cancel := context.WithCancel(s.ctx)
+	ctx, cancel := context.WithCancel(s.callContext(address))
 	c := &connection[T]{address: address, client: own, cancel: cancel, silent: time.AfterFunc(silence, cancel)}
 	began := time.Now()
 	if c.stream, err = conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, method); err == nil {
@@ -242,6 +256,11 @@ func connect[T any](s *search, address string, silence time.Duration, method str
 		return nil, err
 	}
 	return c, nil
+}
+
+// pinned returns dial options with which all connections of a reader stay with one cluster.
+func pinned(dial []grpc.DialOption) []grpc.DialOption {
+	return append(slices.Clip(dial), direct.PinIn(dial))
 }
 
 // streamOptions returns the dial options for a connection that carries a stream.

@@ -116,6 +116,8 @@ func (s *Server) Subscribe(req *feedpb.SubscribeRequest, stream grpc.ServerStrea
 func (s *Server) source(ctx context.Context, namespace string, partition uint32) (Source, error) {
 	src, err := s.dir.Source(namespace, partition)
 	switch {
+	case err == nil:
+		return src, checkLed(ctx, src)
 	case errors.Is(err, ErrUnknown):
 		return nil, &Error{Kind: Unknown, What: fmt.Sprintf("feed %s-%d: %v", namespace, partition, err)}
 	case errors.Is(err, ErrNotHere):

@@ -155,7 +155,10 @@ func OpenSnapshot(ctx context.Context, cfg SnapshotConfig) (*SnapshotReader, err
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	r := &SnapshotReader{cfg: cfg}
 	ctx, r.cancel = context.WithCancel(ctx)
-	r.search = search{ctx: ctx, nodes: cfg.Nodes, namespace: cfg.Namespace, partition: cfg.Partition, giveUp: cfg.GiveUp, dial: cfg.Dial, logger: cfg.Logger}
+	r.search = search{
+		ctx: ctx, nodes: cfg.Nodes, namespace: cfg.Namespace, partition: cfg.Partition, giveUp: cfg.GiveUp,
+		dial: pinned(cfg.Dial), logger: cfg.Logger,
+	}
 	for {
 		err := r.connect()
 		if err == nil {

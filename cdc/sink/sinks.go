@@ -76,7 +76,8 @@ func kafkaDriver(o Options) Driver {
 
 func archiveDriver(o Options) Driver {
 	return Driver{Open: func(s *changefeed.Spec) (changefeed.Sink, error) {
-		source := &archive.Source{Nodes: o.Nodes, Dial: append([]grpc.DialOption{o.TLS.Own().Option()}, o.Dial...)}
+		own := []grpc.DialOption{o.TLS.Own().Option(), direct.PinTo(o.Cluster)}
+		source := &archive.Source{Nodes: o.Nodes, Dial: append(own, o.Dial...)}
 		return Opened(archive.New(s, archive.Options{Logger: o.Logger, Source: source}))
 	}}
 }

@@ -2,7 +2,6 @@ package verify
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/client"
+
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cdc/feed/feedpb"
 )
 
 // defaultGiveUp is how long to wait for a live partition that no replica serves.
@@ -66,35 +65,19 @@ func parseLive(source string) (nodes []string, namespace string, partition uint3
 	return nodes, namespace, uint32(n), nil
 }
 
-// partitionsOf returns the partitions of a namespace. It asks one node after the other.
+// partitionsOf returns the partitions of a namespace.
 func (r *run) partitionsOf(nodes []string, namespace string) (partitions []uint32, err error) {
-	var failures []error
-	for _, node := range nodes {
-		resp, err := r.ask(node, namespace)
-		if err != nil {
-			failures = append(failures, fmt.Errorf("%s: %w", node, err))
-			continue
-		}
-		for _, p := range resp.Partitions {
-			partitions = append(partitions, p.Number)
-		}
-		if len(partitions) > 0 {
-			return partitions, nil
-		}
-		failures = append(failures, fmt.Errorf("%s: no partitions", node))
+	cluster := client.New(client.Options{Nodes: nodes, AskWithin: 5 * time.Second, GRPC: r.o.Dial})
+	defer cluster.Close()
+	all, err := cluster.Partitions(r.ctx, namespace)
+	if len(all) == 0 {
+		err = cmp.Or(err, errors.New("no partitions"))
+		return nil, fmt.Errorf("verify: the partitions of %s can't be listed: %w", namespace, err)
 	}
-	return nil, fmt.Errorf("verify: the partitions of %s can't be listed: %w", namespace, errors.Join(failures...))
-}
-
-func (r *run) ask(node, namespace string) (*feedpb.PartitionsResponse, error) {
-	conn, err := direct.GRPC(node, r.o.Dial...)
-	if err != nil {
-		return nil, err
+	for _, p := range all {
+		partitions = append(partitions, p.Number)
 	}
-	defer conn.Close()
-	ctx, cancel := context.WithTimeout(r.ctx, 5*time.Second)
-	defer cancel()
-	return feedpb.NewFeedClient(conn).Partitions(ctx, &feedpb.PartitionsRequest{Namespace: namespace})
+	return partitions, nil
 }
 
 // inFeed is the location of an event in a live partition.

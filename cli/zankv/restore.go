@@ -69,7 +69,7 @@ func (r restorer) run(_ context.Context, store *etcdmeta.Store) error {
 
 // restore asks all nodes, and has one of them store the newest of what they remember.
 func (r restorer) restore(ctx context.Context, store *etcdmeta.Store, nodes []*meta.NodeView, name string) error {
-	lost, errs := askAll(ctx, nodes)
+	lost, errs := r.askAll(ctx, nodes)
 	holders := map[meta.NodeID]*admin.Remembered{}
 	for i, n := range nodes {
 		if errs[i] != nil {
@@ -91,7 +91,7 @@ func (r restorer) restore(ctx context.Context, store *etcdmeta.Store, nodes []*m
 		fmt.Fprintf(r.App.ErrWriter, "warning: %s\n", text)
 	}
 	from := nodes[slices.IndexFunc(nodes, func(n *meta.NodeView) bool { return n.ID == plan.From })]
-	if err := askNode(ctx, http.MethodPost, from, "/namespaces/lost/"+name, plan.Placements, nil); err != nil {
+	if err := r.askNode(ctx, http.MethodPost, from, "/namespaces/lost/"+name, plan.Placements, nil); err != nil {
 		return fmt.Errorf("namespace %s can't be restored: %w", name, err)
 	}
 	if err := admin.WaitReady(ctx, store, name); err != nil {
@@ -102,7 +102,7 @@ func (r restorer) restore(ctx context.Context, store *etcdmeta.Store, nodes []*m
 }
 
 func (r restorer) list(ctx context.Context, nodes []*meta.NodeView) error {
-	lost, errs := askAll(ctx, nodes)
+	lost, errs := r.askAll(ctx, nodes)
 	found := 0
 	for i, n := range nodes {
 		for _, l := range lost[i] {
@@ -125,11 +125,11 @@ func (r restorer) list(ctx context.Context, nodes []*meta.NodeView) error {
 }
 
 // askAll returns each node's lost namespaces, or its error.
-func askAll(ctx context.Context, nodes []*meta.NodeView) (lost [][]admin.Remembered, errs []error) {
+func (r restorer) askAll(ctx context.Context, nodes []*meta.NodeView) (lost [][]admin.Remembered, errs []error) {
 	lost, errs = make([][]admin.Remembered, len(nodes)), make([]error, len(nodes))
 	var group sync.WaitGroup
 	for i, n := range nodes {
-		group.Go(func() { errs[i] = askNode(ctx, http.MethodGet, n, "/namespaces/lost", nil, &lost[i]) })
+		group.Go(func() { errs[i] = r.askNode(ctx, http.MethodGet, n, "/namespaces/lost", nil, &lost[i]) })
 	}
 	group.Wait()
 	return lost, errs
@@ -137,17 +137,19 @@ func askAll(ctx context.Context, nodes []*meta.NodeView) (lost [][]admin.Remembe
 
 // askNode calls a node's HTTP API, with the placements as the body if there are any. If into
 // isn't nil, askNode decodes the JSON reply into it.
-func askNode(ctx context.Context, method string, n *meta.NodeView, path string, placements []meta.Placement, into any) error {
+func (r restorer) askNode(ctx context.Context, method string, n *meta.NodeView, path string,
+	placements []meta.Placement, into any) error {
 	var request bytes.Buffer
 	if len(placements) > 0 {
 		if err := json.NewEncoder(&request).Encode(placements); err != nil {
 			return err
 		}
 	}
-	client := nodeapi.Client{HTTP: direct.HTTP(1, nil), Limit: 64 << 20}
+	client := nodeapi.Client{HTTP: direct.PinTo(r.String("cluster-id")).HTTP(1, nil), Limit: 64 << 20}
 	client.HTTP.Timeout = 10 * time.Second
 	defer client.HTTP.CloseIdleConnections()
 	req := nodeapi.Request{Method: method, Address: nodeapi.Address(&n.Node), Target: path, Body: request.Bytes()}
+	req.Node = n.ID
 	resp, err := client.Do(ctx, req)
 	if resp == nil {
 		return fmt.Errorf("node %d: %w", n.ID, err)

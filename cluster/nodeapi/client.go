@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -29,6 +30,7 @@ type Client struct {
 type Request struct {
 	Method  string        // "" means GET
 	Address string        // host:port
+	Node    meta.NodeID   // the data node that it is meant for; 0 if that isn't known
 	Target  string        // the escaped path, with the query
 	Body    []byte        // JSON, or nil
 	Login   *url.Userinfo // for a namespace with a password, or nil
@@ -69,6 +71,7 @@ func (c Client) Do(ctx context.Context, r Request) (*Answer, error) {
 
 // Stream sends a request without Timeout and Limit. The caller reads and closes the body.
 func (c Client) Stream(ctx context.Context, r Request) (*http.Response, error) {
+	ctx = direct.ToNode(ctx, uint64(r.Node))
 	req, err := http.NewRequestWithContext(ctx, r.Method, "http://"+r.Address+r.Target, bytes.NewReader(r.Body))
 	if err != nil {
 		return nil, err
@@ -94,7 +97,7 @@ func AskPeer(ctx context.Context, client *http.Client, method string, node *meta
 	query url.Values, got any) error {
 	target := url.URL{Path: path, RawQuery: query.Encode()}
 	c := Client{HTTP: client, Timeout: PeerTimeout, Limit: maxPeerReply}
-	a, err := c.Do(ctx, Request{Method: method, Address: Address(&node.Node), Target: target.String()})
+	a, err := c.Do(ctx, Request{Method: method, Address: Address(&node.Node), Node: node.ID, Target: target.String()})
 	switch {
 	case a == nil:
 		return fmt.Errorf("node %d: %w", node.ID, err)

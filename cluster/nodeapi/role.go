@@ -51,4 +51,6 @@ type Primary struct {
 	// own Sentinel port; "" if it has none.
 	Master   string `json:"master,omitempty"`
 	Sentinel string `json:"sentinel,omitempty"`
+	// Hears has the ids of the Sentinel peers that answer the node, separated by spaces.
+	Hears string `json:"hears,omitempty"`
 }

@@ -54,7 +54,11 @@ func (s *Syncer) connectHome(ctx context.Context, side string,
 	if s.admin, err = admin.Dial(nodes, s.o.Dial...); err != nil {
 		return c, "", err
 	}
-	if s.registry, err = remote.Open(remote.Options{Nodes: nodes, Process: s.o.Name, Dial: s.o.Dial,
+	order, err := s.orderNodes(ctx, nodes)
+	if err != nil {
+		return c, "", unreachable(side, nodes, err)
+	}
+	if s.registry, err = remote.Open(remote.Options{Nodes: order, Process: s.o.Name, Dial: s.o.Dial,
 		Logger: s.log}); err != nil {
 		return c, "", err
 	}
@@ -62,6 +66,17 @@ func (s *Syncer) connectHome(ctx context.Context, side string,
 		return c, "", unreachable(side, nodes, err)
 	}
 	return c, id, nil
+}
+
+// orderNodes waits until some nodes answer, and pins Options.Dial to their cluster. It returns a healthy node first.
+func (s *Syncer) orderNodes(ctx context.Context, nodes []string) (order []string, err error) {
+	c := client.New(client.Options{Nodes: nodes, AskWithin: 5 * time.Second, Unattended: true, GRPC: s.o.Dial})
+	defer c.Close()
+	err = c.Retry(ctx, nil, func() (err error) {
+		order, err = c.Order(ctx)
+		return err
+	})
+	return order, err
 }
 
 // checkTopics refuses topics that don't fit. If only some namespaces are blocked, the others are

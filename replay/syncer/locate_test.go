@@ -39,7 +39,7 @@ func TestLocate(t *testing.T) {
 		{given: []string{node}, want: []string{node}},
 		{given: []string{driver}, want: []string{"10.0.0.1:12382", "[fd00::1]:12383"}},
 		{given: []string{dead, driver}, want: []string{"10.0.0.1:12382", "[fd00::1]:12383"}},
-		{given: []string{dead, node}, want: []string{node}},
+		{given: []string{dead, node}, want: []string{dead, node}}, // it may outlive the other
 		{given: []string{dead}, problem: "refused"},
 		{given: []string{serve(200, `{"nodes":[]}`)}, problem: "no data node"},
 		{given: []string{serve(404, `{"message":"no"}`)}, problem: "something else"},

@@ -62,6 +62,8 @@ type Options struct {
 	Logger *slog.Logger
 	// LookEvery is how often the process looks for new namespaces and databases (1 s).
 	LookEvery time.Duration
+
+	target *direct.Pin // of all connections that toTarget configures
 }
 
 // MinMemory is the smallest value of MemoryBytes.
@@ -69,11 +71,12 @@ const MinMemory = 8 << 20
 
 // toTarget returns the gRPC options for a target that isn't the process's own cluster.
 func (o *Options) toTarget() []grpc.DialOption {
-	return append(slices.Clip(o.Dial), o.TargetDial.Option())
+	return append(slices.Clip(o.Dial), o.TargetDial.Option(), o.target)
 }
 
 func (o *Options) setDefaults() error {
-	o.Dial = append(slices.Clip(o.Dial), o.SourceDial.Option())
+	o.Dial = append(slices.Clip(o.Dial), o.SourceDial.Option(), direct.PinIn(o.Dial))
+	o.target = new(direct.Pin)
 	host, err := os.Hostname()
 	if err != nil {
 		host = "unknown"

@@ -16,10 +16,11 @@ const (
 	UserKey = "zankv-user-bin"
 )
 
-// transport adds Header and the operator's token to requests.
+// transport adds Header, the recipient and the operator's token to requests.
 type transport struct {
 	*http.Transport
 	sendsToken bool
+	pin        *Pin
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -30,5 +31,17 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if c, err := CredentialsOf(req.Context()); t.sendsToken && err == nil && c.tokenFor(req.URL.Host) != "" {
 		req.Header.Add("Authorization", "Bearer "+c.tokenFor(req.URL.Host)) // after a namespace's password
 	}
-	return t.Transport.RoundTrip(req)
+	t.pin.address(req.Context(), req.Header.Set)
+	resp, err := t.Transport.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	if refusal := resp.Header.Get(refusalKey); refusal != "" { // the server closes the connection
+		_ = resp.Body.Close()
+		return nil, misdirection(refusal)
+	}
+	if s := SpeakerOf(req.Context()); s != nil {
+		*s = Speaker{resp.Header.Get(clusterKey), resp.Header.Get(doubtKey)}
+	}
+	return resp, nil
 }

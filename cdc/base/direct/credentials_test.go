@@ -15,7 +15,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
@@ -35,6 +34,7 @@ func must[T any](value T, err error) T {
 // cluster is an authority, and a gRPC and an HTTP port that say who called.
 type cluster struct {
 	dir        *certdir.Dir
+	keys       *secure.Keys // of its nodes; nil without TLS
 	operator   secure.Files
 	grpc, http string
 }
@@ -50,8 +50,8 @@ func newCluster(t *testing.T, id string, tls bool) *cluster {
 	rpc, web := listen(t), listen(t)
 	c.grpc, c.http = rpc.Addr().String(), web.Addr().String()
 	if tls {
-		keys := must(secure.Load(must(c.dir.Ensure(certdir.Holder{Role: secure.Node}, time.Hour)).Files))
-		rpc, web = keys.Listen(rpc), keys.Listen(web)
+		c.keys = must(secure.Load(must(c.dir.Ensure(certdir.Holder{Role: secure.Node}, time.Hour)).Files))
+		rpc, web = c.keys.Listen(rpc), c.keys.Listen(web)
 	}
 	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error {
 		from, _ := peer.FromContext(s.Context())
@@ -117,15 +117,6 @@ func TestWhereCredentialsComeFrom(t *testing.T) {
 	ctx = must(Settings{CA: c.operator.CA, Token: "of-context"}.Load()).Context(ctx)
 	contains(t, "gRPC with a context", call(ctx, c.grpc), "tls=true / [Bearer of-context]")
 	contains(t, "HTTP with a context", get(ctx, HTTP(1, nil), c.http), "tls=true / [Bearer of-context]")
-
-	early := must(GRPC(c.grpc))
-	defer early.Close()
-	Connect(ctx, early)
-	for state := early.GetState(); state != connectivity.Ready && early.WaitForStateChange(ctx, state); {
-		state = early.GetState()
-	}
-	err := early.Invoke(ctx, "/test/Who", new(emptypb.Empty), new(emptypb.Empty))
-	contains(t, "gRPC that connects before its first call", fmt.Sprint(err), "tls=true / [Bearer of-context]")
 
 	option := must(c.settings().Load()).Option()
 	contains(t, "an option", call(ctx, c.grpc, option), "tls=true a/operator []")
@@ -197,14 +188,18 @@ func TestRedisPresentsTheToken(t *testing.T) {
 	go func() {
 		conn := must(l.Accept())
 		defer conn.Close()
+		_, _ = conn.Read(make([]byte, 100))
+		_, _ = io.WriteString(conn, "-ERR Syntax error in HELLO option\r\n") // as release 1.3.0
 		request := make([]byte, len(want))
 		_, _ = io.ReadFull(conn, request)
 		got <- string(request)
-		_, _ = io.WriteString(conn, "-WRONGPASS no\r\n+next\r\n")
+		_, _ = io.WriteString(conn, "-WRONGPASS no\r\n")
+		_, _ = io.Copy(conn, conn)
 	}()
-	conn := must(must(Settings{Token: "secret"}.Load()).Redis(t.Context(), l.Addr().String()))
+	conn := must(must(Settings{Token: "secret"}.Load()).Redis("a", "default")(t.Context(), l.Addr().String()))
 	defer conn.Close()
 	contains(t, "request", <-got, want)
+	must(io.WriteString(conn, "+next\r\n"))
 	if next := must(bufio.NewReader(conn).ReadString('\n')); next != "+next\r\n" {
 		t.Errorf("the caller reads %q, want the answer after that to AUTH", next)
 	}

@@ -11,6 +11,8 @@
 // of its calls, or from the environment, in that order. A client with a Dial takes none from the
 // context or the environment: nodes bring their own TLS that way, and never send a token. Foreign
 // clients get no credentials at all.
+//
+// A Pin keeps a client with one cluster, whatever process has the address (identity.go).
 package direct
 
 import (
@@ -39,13 +41,16 @@ type dialOption struct{ grpc.DialOption }
 // HTTP returns a client for nodes' HTTP APIs, which keeps up to idle connections to each node. It
 // follows no redirection, because a node answers for itself. Requests must bring their own time
 // limit in their context. Their URLs begin with http:// even if the connection has TLS.
-func HTTP(idle int, dial Dial) *http.Client {
+func HTTP(idle int, dial Dial) *http.Client { return new(Pin).HTTP(idle, dial) }
+
+// HTTP is the function HTTP for the processes of p's cluster.
+func (p *Pin) HTTP(idle int, dial Dial) *http.Client {
 	connect := dial
 	if dial == nil {
 		connect = dialWithCredentials
 	}
 	return &http.Client{
-		Transport: transport{sendsToken: dial == nil, Transport: &http.Transport{
+		Transport: transport{sendsToken: dial == nil, pin: p, Transport: &http.Transport{
 			DialContext:         func(ctx context.Context, _, address string) (net.Conn, error) { return connect(ctx, address) },
 			MaxIdleConnsPerHost: idle, IdleConnTimeout: time.Minute, MaxResponseHeaderBytes: 64 << 10,
 		}},

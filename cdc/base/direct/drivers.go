@@ -20,7 +20,7 @@ const (
 
 // DataNodes returns the gRPC addresses of the data nodes that a placement driver names. It returns
 // none if the address doesn't speak HTTP, as a gRPC port. dial may be nil.
-func DataNodes(ctx context.Context, driver string, dial Dial) ([]string, error) {
+func (p *Pin) DataNodes(ctx context.Context, driver string, dial Dial) ([]string, error) {
 	if dial == nil {
 		dial = dialWithCredentials // without the token: anything may serve there
 	}
@@ -30,11 +30,12 @@ func DataNodes(ctx context.Context, driver string, dial Dial) ([]string, error) 
 	if err != nil {
 		return nil, err
 	}
-	client := HTTP(1, dial)
+	client := p.HTTP(1, dial)
 	defer client.CloseIdleConnections()
 	resp, err := client.Do(req)
 	var unreachable *net.OpError
-	if errors.As(err, &unreachable) && unreachable.Op == "dial" || NeedsCorrection(err) || ctx.Err() != nil {
+	if errors.As(err, &unreachable) && unreachable.Op == "dial" || NeedsCorrection(err) || Misdirected(err) ||
+		ctx.Err() != nil {
 		return nil, err
 	}
 	if err != nil {

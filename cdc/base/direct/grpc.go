@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -18,7 +19,7 @@ import (
 // of its first call's context (CredentialsOf). A Dial's option turns the latter off. If the environment has a
 // login for the address (LoginsEnv, PasswordEnv), every call brings it.
 func GRPC(address string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
-	l := &line{TransportCredentials: insecure.NewCredentials(), address: address}
+	l := &line{TransportCredentials: insecure.NewCredentials(), address: address, pin: PinIn(opts)}
 	target := address
 	for _, option := range opts {
 		switch o := option.(type) {
@@ -47,16 +48,6 @@ func GRPC(address string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	return grpc.NewClient(target, append(own, opts...)...)
 }
 
-// Connect is conn.Connect for a client of GRPC. That method has no context, so the client would take the
-// environment's credentials, or none, whatever its calls bring.
-func Connect(ctx context.Context, conn *grpc.ClientConn) {
-	_ = conn.Invoke(ctx, settle, nil, nil) // the handshake reports bad credentials again
-	conn.Connect()
-}
-
-// settle is a method that only gives a client its credentials. No request leaves the process.
-const settle = "/direct/settle"
-
 type credentialsOption struct {
 	grpc.EmptyDialOption
 	credentials *Credentials
@@ -73,6 +64,8 @@ type line struct {
 	credentials                      atomic.Pointer[Credentials]
 	network                          atomic.Pointer[Dial] // that of the first call
 	anonymous                        bool                 // see WithoutSecrets
+	pin                              *Pin
+	conn                             atomic.Pointer[net.Conn] // the latest one
 }
 
 func (l *line) dial(ctx context.Context, address string) (net.Conn, error) {
@@ -100,6 +93,7 @@ func (l *line) settled(ctx context.Context) (*Credentials, error) {
 // ClientHandshake implements credentials.TransportCredentials.
 func (l *line) ClientHandshake(ctx context.Context, authority string,
 	conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	l.conn.Store(new(conn))
 	c, err := l.settled(ctx)
 	if err == nil {
 		conn, err = c.Secure(ctx, conn, authority)
@@ -113,8 +107,8 @@ func (l *line) ClientHandshake(ctx context.Context, authority string,
 // Clone implements credentials.TransportCredentials.
 func (l *line) Clone() credentials.TransportCredentials { return l }
 
-// withToken returns a call's context with the operator's token.
-func (l *line) withToken(ctx context.Context) (context.Context, error) {
+// withMetadata returns a call's context with its recipient and the operator's token.
+func (l *line) withMetadata(ctx context.Context) (context.Context, error) {
 	c, err := l.settled(ctx)
 	if err != nil {
 		return nil, err
@@ -122,25 +116,39 @@ func (l *line) withToken(ctx context.Context) (context.Context, error) {
 	if token := c.tokenFor(l.address); token != "" && !l.anonymous {
 		ctx = metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+token)
 	}
+	l.pin.address(ctx, func(key, value string) { ctx = metadata.AppendToOutgoingContext(ctx, key, value) })
 	return ctx, nil
+}
+
+// maybeHangUp closes the connection if a call's error says that it leads to the wrong process.
+func (l *line) maybeHangUp(err error) {
+	if conn := l.conn.Load(); conn != nil && Misdirected(err) {
+		_ = (*conn).Close() // another call may have closed it
+	}
 }
 
 func (l *line) unary(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn,
 	next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-	ctx, err := l.withToken(ctx)
-	if err != nil || method == settle {
+	ctx, err := l.withMetadata(ctx)
+	if err != nil {
 		return err
 	}
-	return next(ctx, method, req, reply, conn, opts...)
+	var trailer metadata.MD
+	err = next(ctx, method, req, reply, conn, append(slices.Clip(opts), grpc.Trailer(&trailer))...)
+	l.maybeHangUp(err)
+	if s := SpeakerOf(ctx); s != nil {
+		*s = Speaker{first(trailer[clusterKey]), first(trailer[doubtKey])}
+	}
+	return err
 }
 
 func (l *line) stream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string,
 	next grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	ctx, err := l.withToken(ctx)
+	ctx, err := l.withMetadata(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return next(ctx, desc, conn, method, opts...)
+	return next(ctx, desc, conn, method, append(slices.Clip(opts), grpc.OnFinish(l.maybeHangUp))...)
 }
 
 var boilerplate = regexp.MustCompile(

@@ -3,34 +3,22 @@ package admin
 import (
 	"context"
 	"errors"
-	"fmt"
-	"sync"
 	"time"
 
+	"github.com/zankv/zankv/cdc/client"
+
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/connectivity"
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin/adminpb"
 )
 
-// Client calls the service on the first of a cluster's nodes that answers.
-type Client struct {
-	nodes []string
-	pool  direct.Pool
-	mu    struct {
-		sync.Mutex
-		first int // index of the node that answered last
-	}
-}
+// Client calls the service on a healthy node of a cluster.
+type Client struct{ cluster *client.Client }
 
-// A client waits this long for one node before it tries the next: for a connection, and for the
-// answer to a request that changes nothing.
-const (
-	connectWithin = 3 * time.Second
-	answerWithin  = 10 * time.Second
-)
+// answerWithin bounds a node's answer to a request that changes nothing.
+const answerWithin = 10 * time.Second
 
 // maxAnswer bounds an answer. A list of changefeeds with a thousand partitions each takes a few
 // MiB.
@@ -43,11 +31,11 @@ func Dial(nodes []string, opts ...grpc.DialOption) (*Client, error) {
 		return nil, failure(Invalid, "changefeeds: no nodes given: name at least one, host:port")
 	}
 	options := append([]grpc.DialOption{grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer))}, opts...)
-	return &Client{nodes: nodes, pool: direct.Pool{Options: options}}, nil
+	return &Client{client.New(client.Options{Nodes: nodes, AskWithin: answerWithin, GRPC: options})}, nil
 }
 
 // Close closes the connections.
-func (c *Client) Close() error { return c.pool.Close() }
+func (c *Client) Close() error { return c.cluster.Close() }
 
 // Create defines a changefeed. The service documents this method and the following ones. Errors are
 // *Error.
@@ -102,7 +90,7 @@ func (c *Client) ResumeIf(ctx context.Context, id string, generation uint64) (St
 
 // Remove deletes a changefeed.
 func (c *Client) Remove(ctx context.Context, id string) error {
-	return c.call(ctx, false, func(ctx context.Context, svc adminpb.ChangefeedsClient) error {
+	return c.change(ctx, func(ctx context.Context, svc adminpb.ChangefeedsClient) error {
 		_, err := svc.Remove(ctx, &adminpb.RemoveRequest{Id: id})
 		return err
 	})
@@ -127,38 +115,36 @@ func (c *Client) SetCheckpoint(ctx context.Context, id string, to Checkpoint) (S
 }
 
 // Get returns one changefeed.
-func (c *Client) Get(ctx context.Context, id string) (s Status, err error) {
-	err = c.call(ctx, true, func(ctx context.Context, svc adminpb.ChangefeedsClient) error {
+func (c *Client) Get(ctx context.Context, id string) (Status, error) {
+	return ask(ctx, c, func(ctx context.Context, svc adminpb.ChangefeedsClient) (Status, error) {
 		pb, err := svc.Get(ctx, &adminpb.GetRequest{Id: id})
-		if err == nil {
-			s, err = statusFromPB(pb)
+		if err != nil {
+			return Status{}, err
 		}
-		return err
+		return statusFromPB(pb)
 	})
-	return s, err
 }
 
 // List returns all changefeeds or those of a namespace, ordered by id.
-func (c *Client) List(ctx context.Context, namespace string) (all []Status, err error) {
-	err = c.call(ctx, true, func(ctx context.Context, svc adminpb.ChangefeedsClient) error {
+func (c *Client) List(ctx context.Context, namespace string) ([]Status, error) {
+	return ask(ctx, c, func(ctx context.Context, svc adminpb.ChangefeedsClient) ([]Status, error) {
 		resp, err := svc.List(ctx, &adminpb.ListRequest{Namespace: namespace})
 		if err != nil {
-			return err
+			return nil, err
 		}
-		all = make([]Status, len(resp.Changefeeds))
+		all := make([]Status, len(resp.Changefeeds))
 		for i, pb := range resp.Changefeeds {
 			if all[i], err = statusFromPB(pb); err != nil {
-				return err
+				return nil, err
 			}
 		}
-		return nil
+		return all, nil
 	})
-	return all, err
 }
 
 // one makes a change whose answer is the changefeed.
 func (c *Client) one(ctx context.Context, do func(context.Context, adminpb.ChangefeedsClient) (*adminpb.Changefeed, error)) (s Status, err error) {
-	err = c.call(ctx, false, func(ctx context.Context, svc adminpb.ChangefeedsClient) error {
+	err = c.change(ctx, func(ctx context.Context, svc adminpb.ChangefeedsClient) error {
 		pb, err := do(ctx, svc)
 		if err == nil {
 			s, err = statusFromPB(pb)
@@ -168,82 +154,57 @@ func (c *Client) one(ctx context.Context, do func(context.Context, adminpb.Chang
 	return s, err
 }
 
-// call tries the nodes in turn until one has answered, beginning with the one that answered last. A
-// change that may have reached a node isn't sent to another.
-func (c *Client) call(ctx context.Context, question bool, do func(context.Context, adminpb.ChangefeedsClient) error) error {
-	c.mu.Lock()
-	first := c.mu.first
-	c.mu.Unlock()
-	last := failure(Unavailable, "no node answers")
-	for i := range c.nodes {
-		at := (first + i) % len(c.nodes)
-		conn, err := c.connect(ctx, c.nodes[at])
-		if err != nil {
-			last = failure(Unavailable, "%s can't be reached: %v", c.nodes[at], err)
-			continue
-		}
-		err = c.ask(ctx, conn, question, do)
-		if err == nil {
-			c.answered(at)
-			return nil
-		}
-		problem, here := fromStatus(err)
-		if here {
-			c.answered(at)
-			return problem
-		}
-		if last = problem; problem.Code == Unavailable {
-			last = failure(Unavailable, "%s: %s", c.nodes[at], problem.What)
-			if !question {
-				return failure(Unavailable, "%s: %s: the outcome is unknown: check the state before you repeat it",
-					c.nodes[at], problem.What)
-			}
-		}
-		if ctx.Err() != nil {
-			break
-		}
+// ask makes a request that changes nothing. The service's own refusal counts as an answer.
+func ask[T any](ctx context.Context, c *Client, do func(context.Context, adminpb.ChangefeedsClient) (T, error),
+) (T, error) {
+	type answer struct {
+		value   T
+		refusal error
 	}
-	return last
-}
-
-func (c *Client) answered(at int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.mu.first = at
-}
-
-func (c *Client) ask(ctx context.Context, conn *grpc.ClientConn, question bool, do func(context.Context, adminpb.ChangefeedsClient) error) error {
-	if question {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, answerWithin)
-		defer cancel()
-	}
-	return do(ctx, adminpb.NewChangefeedsClient(conn))
-}
-
-// connect returns an established connection. So if connect fails, the call certainly didn't reach
-// the node.
-func (c *Client) connect(ctx context.Context, node string) (*grpc.ClientConn, error) {
-	conn, err := c.pool.Conn(node)
+	a, err := client.Ask(ctx, c.cluster, func(ctx context.Context, n client.Node) (answer, error) {
+		value, err := do(ctx, adminpb.NewChangefeedsClient(n.Conn))
+		if problem, answered := fromStatus(err); err != nil && answered {
+			return answer{refusal: problem}, nil
+		}
+		return answer{value: value}, err
+	})
 	if err != nil {
-		return nil, err
+		return a.value, unanswered(err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, connectWithin)
-	defer cancel()
-	// left by an earlier call: retry at once instead of waiting for the backoff
-	if conn.GetState() == connectivity.TransientFailure {
-		conn.ResetConnectBackoff()
-		conn.WaitForStateChange(ctx, connectivity.TransientFailure)
-	}
-	direct.Connect(ctx, conn)
-	for state := conn.GetState(); state != connectivity.Ready; state = conn.GetState() {
-		if state == connectivity.TransientFailure || state == connectivity.Shutdown {
-			return nil, errors.New("no connection")
+	return a.value, a.refusal
+}
+
+// change sends a request to a node that has just answered. If it may have reached that node, it goes to no other.
+func (c *Client) change(ctx context.Context, do func(context.Context, adminpb.ChangefeedsClient) error) error {
+	order, err := c.cluster.Order(ctx)
+	for _, address := range order {
+		err = c.cluster.At(ctx, address, 0, func(ctx context.Context, n client.Node) error {
+			return do(ctx, adminpb.NewChangefeedsClient(n.Conn))
+		})
+		switch problem, answered := fromStatus(err); {
+		case err == nil:
+			return nil
+		case answered:
+			return problem
+		case problem.Code == Unavailable && !direct.Misdirected(err):
+			return failure(Unavailable, "%s: %s: the outcome is unknown: check the state before you repeat it",
+				address, problem.What)
 		}
-		if !conn.WaitForStateChange(ctx, state) {
-			return nil, fmt.Errorf("no connection: %w", ctx.Err())
-		}
-		direct.Connect(ctx, conn)
+		err = client.Unanswered{{Address: address, Err: err}}
 	}
-	return conn, nil
+	return unanswered(err)
+}
+
+// unanswered returns the error of the last node that was asked in vain.
+func unanswered(err error) *Error {
+	all, ok := errors.AsType[client.Unanswered](err)
+	if !ok {
+		return failure(Unavailable, "no node answers: %v", err)
+	}
+	last := all[len(all)-1]
+	problem, _ := fromStatus(last.Err)
+	if problem.Code == NotSupported {
+		return problem
+	}
+	return failure(Unavailable, "%s can't be reached: %s", last.Address, direct.Plain(problem.What))
 }

@@ -22,7 +22,9 @@ func (m *Manager) plan(ctx context.Context) {
 		for n := range m.partitionsOf(ctx, f.Spec.Namespace) {
 			key := slotKey{id, n}
 			if s := m.slots[key]; s != nil && s.taken {
-				s.stop.update(f)
+				if s.stop.update(f); m.o.cutOff(&f.Spec, n) && m.planned.After(s.kept) {
+					s.stop.halt(stopShutdown)
+				}
 				continue
 			}
 			if _, owned := f.Owners[n]; !owned && m.o.mine(&f.Spec) && runs(&f.Spec, f.Progress[n]) {
@@ -43,6 +45,10 @@ func (o *Options) mine(spec *changefeed.Spec) bool {
 		runner = changefeed.RunByNodes
 	}
 	return runner == o.Runner && (o.Takes == nil || o.Takes(spec))
+}
+
+func (o *Options) cutOff(spec *changefeed.Spec, partition uint32) bool {
+	return o.CutOff != nil && o.CutOff(spec.Namespace, partition)
 }
 
 // runs reports whether a partition should run, owner or not.
@@ -68,6 +74,9 @@ const (
 	stepsAll = 2 * time.Second
 	// again is how long a process leaves a partition to others after a failed or finished claim.
 	again = time.Second
+	// A process that is cut off from a partition gives it up, and leaves it to others for cutOffDelay. If none takes
+	// it, the partition has no quorum. The process then runs it for cutOffKept, so that the changefeed shows the cause.
+	cutOffDelay, cutOffKept = 3 * time.Second, 30 * time.Second
 )
 
 // schedule adds a slot for each wanted partition and deletes slots that are neither wanted nor
@@ -89,6 +98,9 @@ func (m *Manager) schedule(wanted map[slotKey]*changefeed.Feed) {
 		}
 		delay := m.o.Source.Preference(f.Spec.Namespace, key.partition) + rand.N(lot) + time.Duration(ahead)*step
 		m.slots[key] = &slot{due: now.Add(delay)}
+		if m.o.cutOff(&f.Spec, key.partition) {
+			m.slots[key] = &slot{due: now.Add(delay + cutOffDelay), kept: now.Add(cutOffKept)}
+		}
 		ahead++
 	}
 }

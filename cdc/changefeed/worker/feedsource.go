@@ -6,7 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
+
+	"github.com/zankv/zankv/cdc/client"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -16,15 +19,13 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
-	"github.com/zankv/zankv/cdc/feed/feedpb"
 )
 
 // FeedSourceOptions are the options of a FeedSource. Cluster and Nodes are required.
 type FeedSourceOptions struct {
 	// Cluster is the id of the nodes' cluster.
 	Cluster string
-	// Nodes are feed addresses, host:port, of any nodes of the cluster. The first one that answers
-	// is used.
+	// Nodes are feed addresses, host:port, of any nodes of the cluster.
 	Nodes []string
 	// Dial is added to the gRPC options. Package direct says when connections have TLS.
 	Dial []grpc.DialOption
@@ -52,6 +53,7 @@ func NewFeedSource(o FeedSourceOptions) (*FeedSource, error) {
 	}
 	o.GiveUp = cmp.Or(o.GiveUp, 5*time.Second)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	o.Dial = append(slices.Clip(o.Dial), direct.PinTo(o.Cluster))
 	return &FeedSource{o: o, consumers: feed.NewConsumers(o.Nodes, o.Dial...)}, nil
 }
 
@@ -65,37 +67,20 @@ func (s *FeedSource) Cluster() string { return s.o.Cluster }
 // Preference implements changefeed.Source. This process leaves no partition to others.
 func (s *FeedSource) Preference(string, uint32) time.Duration { return 0 }
 
-// Partitions asks one node after the other.
+// Partitions implements changefeed.Source.
 func (s *FeedSource) Partitions(ctx context.Context, namespace string) (uint32, error) {
-	var failures []error
-	for _, node := range s.o.Nodes {
-		n, err := s.askPartitions(ctx, node, namespace)
-		if err == nil && n > 0 {
-			return n, nil
-		}
-		failures = append(failures, err)
+	nodes := client.New(client.Options{Nodes: s.o.Nodes, AskWithin: 2 * time.Second, GRPC: s.o.Dial})
+	defer nodes.Close()
+	all, err := nodes.Partitions(ctx, namespace)
+	failed, _ := errors.AsType[client.Unanswered](err)
+	unknown := func(e *client.NodeError) bool { return status.Code(e.Err) == codes.NotFound }
+	switch {
+	case len(all) > 0:
+		return uint32(len(all)), nil
+	case err == nil || slices.ContainsFunc(failed, unknown):
+		return 0, fmt.Errorf("namespace %q: %w", namespace, feed.ErrUnknown)
 	}
-	for _, err := range failures {
-		if err == nil || status.Code(err) == codes.NotFound {
-			return 0, fmt.Errorf("namespace %q: %w", namespace, feed.ErrUnknown)
-		}
-	}
-	return 0, errors.Join(failures...)
-}
-
-func (s *FeedSource) askPartitions(ctx context.Context, node, namespace string) (uint32, error) {
-	conn, err := direct.GRPC(node, s.o.Dial...)
-	if err != nil {
-		return 0, fmt.Errorf("node %s: %w", node, err)
-	}
-	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	resp, err := feedpb.NewFeedClient(conn).Partitions(ctx, &feedpb.PartitionsRequest{Namespace: namespace})
-	if err != nil {
-		return 0, fmt.Errorf("ask %s for the partitions of %s: %w", node, namespace, err)
-	}
-	return uint32(len(resp.Partitions)), nil
+	return 0, fmt.Errorf("ask for the partitions of %s: %w", namespace, err)
 }
 
 // Open returns a stream that follows the log. It connects at the first Next.

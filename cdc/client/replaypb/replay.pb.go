@@ -16,11 +16,12 @@
 package replaypb
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -427,7 +428,8 @@ type TopologyResponse struct {
 	// request names no namespace. Releases before 1.1.0 set neither.
 	Drivers       []string  `protobuf:"bytes,9,rep,name=drivers,proto3" json:"drivers,omitempty"`
 	Etcd          []string  `protobuf:"bytes,10,rep,name=etcd,proto3" json:"etcd,omitempty"`
-	Growths       []*Growth `protobuf:"bytes,11,rep,name=growths,proto3" json:"growths,omitempty"` // of the requested namespace, oldest first; release 1.2.0 names none
+	Growths       []*Growth `protobuf:"bytes,11,rep,name=growths,proto3" json:"growths,omitempty"`  // of the requested namespace, oldest first; release 1.2.0 names none
+	Speaker       uint64    `protobuf:"varint,12,opt,name=speaker,proto3" json:"speaker,omitempty"` // the id of the node that answers; 0 from release 1.3.0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -537,6 +539,13 @@ func (x *TopologyResponse) GetGrowths() []*Growth {
 		return x.Growths
 	}
 	return nil
+}
+
+func (x *TopologyResponse) GetSpeaker() uint64 {
+	if x != nil {
+		return x.Speaker
+	}
+	return 0
 }
 
 // Growth says that a namespace has multiplied its partitions.
@@ -862,6 +871,7 @@ type Partition struct {
 	Number        uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
 	Leader        string                 `protobuf:"bytes,2,opt,name=leader,proto3" json:"leader,omitempty"`     // gRPC host:port; empty if the partition has no leader at the moment
 	Replicas      []string               `protobuf:"bytes,3,rep,name=replicas,proto3" json:"replicas,omitempty"` // of all replicas, including the leader
+	Term          uint64                 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`        // the highest that the node knows of; 0 from release 1.3.0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -915,6 +925,13 @@ func (x *Partition) GetReplicas() []string {
 		return x.Replicas
 	}
 	return nil
+}
+
+func (x *Partition) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
 }
 
 type OpenRequest struct {
@@ -3272,7 +3289,7 @@ const file_replay_proto_rawDesc = "" +
 	"\x04born\x18\a \x01(\x10R\x04born\x12+\n" +
 	"\x11target_partitions\x18\b \x01(\rR\x10targetPartitions\"/\n" +
 	"\x0fTopologyRequest\x12\x1c\n" +
-	"\tnamespace\x18\x01 \x01(\tR\tnamespace\"\x8a\x04\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\"\xa4\x04\n" +
 	"\x10TopologyResponse\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12+\n" +
 	"\x05nodes\x18\x02 \x03(\v2\x15.zankv.replay.v1.NodeR\x05nodes\x12\x1e\n" +
@@ -3289,7 +3306,8 @@ const file_replay_proto_rawDesc = "" +
 	"\adrivers\x18\t \x03(\tR\adrivers\x12\x12\n" +
 	"\x04etcd\x18\n" +
 	" \x03(\tR\x04etcd\x121\n" +
-	"\agrowths\x18\v \x03(\v2\x17.zankv.replay.v1.GrowthR\agrowths\x1a<\n" +
+	"\agrowths\x18\v \x03(\v2\x17.zankv.replay.v1.GrowthR\agrowths\x12\x18\n" +
+	"\aspeaker\x18\f \x01(\x04R\aspeaker\x1a<\n" +
 	"\x0eDatabasesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xb9\x01\n" +
@@ -3317,11 +3335,12 @@ const file_replay_proto_rawDesc = "" +
 	"\x0fnamespace_ports\x18\x06 \x03(\v2).zankv.replay.v1.Node.NamespacePortsEntryR\x0enamespacePorts\x1aA\n" +
 	"\x13NamespacePortsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"W\n" +
+	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"k\n" +
 	"\tPartition\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x1a\n" +
-	"\breplicas\x18\x03 \x03(\tR\breplicas\"\xab\x01\n" +
+	"\breplicas\x18\x03 \x03(\tR\breplicas\x12\x12\n" +
+	"\x04term\x18\x04 \x01(\x04R\x04term\"\xab\x01\n" +
 	"\vOpenRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12/\n" +

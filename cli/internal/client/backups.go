@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/zankv/zankv/cdc/client"
+
 	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
@@ -19,8 +21,8 @@ func (c *Cluster) NoteBackup(ctx context.Context, namespace string, overdue time
 	}
 	target := fmt.Sprintf("/cluster/backups/%s?overdue_seconds=%d&succeeded=%t", namespace, overdue/time.Second, succeeded)
 	err = errors.New("no node is live")
-	for _, n := range top.Nodes {
-		if !n.Alive || n.Http == "" {
+	for _, n := range client.Serving(top) {
+		if n.Http == "" {
 			continue
 		}
 		var a *nodeapi.Answer

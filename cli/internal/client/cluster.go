@@ -75,7 +75,7 @@ func (c *Cluster) String() string { return shell.Word(c.Addresses()) }
 // Close closes the connections.
 func (c *Cluster) Close() error { return c.nodes.Close() }
 
-// Topology asks the nodes one after the other for a namespace's partitions and the cluster's nodes.
+// Topology asks for a namespace's partitions and the cluster's nodes.
 // Without a namespace, it returns the nodes and the names of the namespaces. It fails with
 // failure.NotFound if the namespace doesn't exist, and with failure.Unavailable if no node answers.
 func (c *Cluster) Topology(ctx context.Context, namespace string) (*replaypb.TopologyResponse, error) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/base/canvass"
 	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -22,6 +23,7 @@ func Drivers(ctx context.Context, nodes string) ([]string, error) {
 		return nil, failure.New(failure.Unavailable, "start one. If one runs, name it with --driver",
 			"the data nodes of cluster %s know no placement driver", top.Cluster)
 	}
+	canvass.Belong(ctx, top.Drivers, top.Cluster)
 	return top.Drivers, nil
 }
 

@@ -23,13 +23,10 @@ import (
 // number. It returns a *feed.Error if the namespace doesn't exist. If no node answered, the error is
 // failure.Unanswered and has each node's error.
 func (c *Cluster) Partitions(ctx context.Context, namespace string) (all []feed.Partition, err error) {
-	err = c.nodes.Any(ctx, func(ctx context.Context, n client.Node) error {
-		resp, err := feedpb.NewFeedClient(n.Conn).Partitions(ctx, &feedpb.PartitionsRequest{Namespace: namespace})
-		for _, p := range resp.GetPartitions() {
-			all = append(all, feed.Partition{Number: p.Number, Leader: p.Leader, Replicas: p.Replicas})
-		}
-		return err
-	})
+	found, err := c.nodes.Partitions(ctx, namespace)
+	for _, p := range found {
+		all = append(all, feed.Partition{Number: p.Number, Leader: p.Leader, Replicas: p.Replicas})
+	}
 	silent, ok := errors.AsType[client.Unanswered](err)
 	if !ok {
 		slices.SortFunc(all, func(a, b feed.Partition) int { return int(a.Number) - int(b.Number) })

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/client"
+
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/nodeapi"
 )
@@ -47,8 +49,8 @@ func (c *Cluster) anyNode(ctx context.Context, namespace, route string, ask func
 	if err != nil {
 		return err
 	}
-	for _, n := range top.Nodes {
-		if n.Alive && n.Http != "" && try(n.Http) {
+	for _, n := range client.Serving(top) {
+		if n.Http != "" && try(n.Http) {
 			return nil
 		}
 	}

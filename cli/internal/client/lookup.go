@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 
+	"github.com/zankv/zankv/cdc/base/canvass"
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
@@ -32,22 +34,19 @@ func Lookup(ctx context.Context, lookup string) ([]string, error) {
 	defer cluster.Close()
 	top, silent := cluster.Topology(ctx, "")
 	if silent == nil {
-		var found []string
-		for _, n := range top.Nodes {
-			if n.Alive {
-				found = append(found, n.Grpc)
-			}
-		}
-		if found == nil { // a starting node answers before it has registered
+		if !slices.ContainsFunc(top.Nodes, (*replaypb.Node).GetAlive) { // a starting node answers before it has registered
 			return nil, failure.New(failure.Unavailable, "wait until the nodes have started, and check that they reach etcd",
 				"no node of cluster %s is alive", top.Cluster)
 		}
+		var found []string
+		for _, n := range client.Serving(top) {
+			found = append(found, n.Grpc)
+		}
+		canvass.Belong(ctx, found, top.Cluster)
 		return found, nil
 	}
-	for _, address := range all {
-		if found, err := direct.DataNodes(ctx, address, nil); err == nil && len(found) > 0 {
-			return found, nil
-		}
+	if found, err := canvass.DataNodes(ctx, all, nil); err == nil {
+		return found, nil
 	}
 	return nil, cmp.Or(ctx.Err(), silent)
 }

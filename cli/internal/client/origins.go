@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/zankv/zankv/cdc/client"
+
 	"github.com/zankv/zankv/cdc/client/replaypb"
 )
 
@@ -80,8 +82,8 @@ func SkippedIn(places []*replaypb.PlacesResponse) (all []Skipped) {
 
 // HTTPAddress returns that of a live node for a printed command, or a placeholder.
 func HTTPAddress(top *replaypb.TopologyResponse) string {
-	if i := slices.IndexFunc(top.GetNodes(), (*replaypb.Node).GetAlive); i >= 0 {
-		return top.Nodes[i].Http
+	if nodes := client.Serving(top); len(nodes) > 0 {
+		return nodes[0].Http
 	}
 	return "NODE-OF-" + top.GetCluster() + ":12380"
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/client"
+
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
@@ -31,11 +33,11 @@ func (c *Cluster) Redis(ctx context.Context, namespace, password string) (*redis
 	if err != nil {
 		return nil, err
 	}
-	connect := direct.Dial(credentials.Redis).On(ctx)
+	connect := credentials.Redis(top.Cluster, namespace).On(ctx)
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return connect(ctx, address) }
 	var failed []string
-	for _, n := range top.Nodes {
-		if !n.Alive || n.Redis == "" {
+	for _, n := range client.Serving(top) {
+		if n.Redis == "" {
 			continue
 		}
 		login, err := direct.LoginAt(n.Redis, password)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -43,7 +44,7 @@ func (c *Cluster) SetRoleOf(ctx context.Context, namespace string, syncerOnly bo
 }
 
 // roles asks the nodes one after the other until one has reached the leaders of all partitions. If
-// none has, it returns an incomplete answer.
+// none has, it returns the most complete answer.
 func (c *Cluster) roles(ctx context.Context, method string, query url.Values) (roles *nodeapi.Roles, err error) {
 	var refused error
 	err = c.anyNode(ctx, query.Get("namespace"), method+" /synceronly", func(address string) error {
@@ -54,7 +55,9 @@ func (c *Cluster) roles(ctx context.Context, method string, query url.Values) (r
 		case status == http.StatusConflict:
 			refused = failure.New(failure.Refused, "", "cluster %s: %s", c, r.Message)
 		case status != http.StatusOK && len(r.Partitions) > 0:
-			roles = &r
+			if roles == nil || ledRoles(&r) >= ledRoles(roles) {
+				roles = &r
+			}
 			return errPartly
 		case status != http.StatusOK:
 			return fmt.Errorf("status %d: %s", status, r.Message)
@@ -142,13 +145,28 @@ func (c *Cluster) switches(ctx context.Context, r nodeapi.Request) (all map[stri
 		if err := json.Unmarshal(a.Body, &got); err != nil {
 			return err
 		}
-		all = got
 		for _, one := range got {
 			if one.Refusal == nil && (one.Error != "" || !one.Known()) {
-				return errPartly
+				err = errPartly
 			}
 		}
-		return nil
+		if err == nil || ledParts(got) >= ledParts(all) { // a node that is cut off finds no leader at all
+			all = got
+		}
+		return err
 	})
 	return all, err
+}
+
+// ledRoles counts the partitions whose leaders have answered.
+func ledRoles(r *nodeapi.Roles) int {
+	return len(slices.DeleteFunc(slices.Clone(r.Partitions), func(p nodeapi.Role) bool { return p.Error != "" }))
+}
+
+// ledParts is ledRoles for the sides of some namespaces.
+func ledParts(all map[string]nodeapi.Switched) (n int) {
+	for _, one := range all {
+		n += len(slices.DeleteFunc(slices.Clone(one.Partitions), func(p primacy.Part) bool { return p.Error != "" }))
+	}
+	return n
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/canvass"
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -40,7 +41,8 @@ func Connects(commands ...*cli.Command) {
 }
 
 // WithCredentials puts the credentials of CredentialFlags into an action's context, where the clients of
-// package direct find them. So apps in one process don't share them.
+// package direct find them. So apps in one process don't share them. It does the same for the notes of
+// package canvass.
 func WithCredentials(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		credentials, err := LoadCredentials(c)
@@ -53,6 +55,11 @@ func WithCredentials(action cli.ActionFunc) cli.ActionFunc {
 				return failure.Misuse(fmt.Errorf("--%s: %w", option.Names()[0], err))
 			}
 		}
+		c.Context = canvass.WithNotes(c.Context, func(text string) {
+			if !c.Bool("json") { // standard error has only JSON then
+				Warn(c.App, text)
+			}
+		})
 		return action(c)
 	}
 }

@@ -82,7 +82,7 @@ func identifyHTTP(ctx context.Context, address string, drivers bool) string {
 	case answer.Etcd != "":
 		return "etcd: " + wanted
 	}
-	found, err := direct.DataNodes(ctx, address, nil)
+	found, err := new(direct.Pin).DataNodes(ctx, address, nil)
 	switch {
 	case err != nil:
 		return "the HTTP port of something else: " + wanted

@@ -155,7 +155,7 @@ func (j *job) plan() (err error) {
 		p.options = restore.Options{
 			Backup: p.Backup, Table: c.String("table"), Password: c.String("password"), IfAbsent: c.Bool("if-absent"),
 			Anew: c.Bool("anew"), Keep: len(j.parts) > 1, KeysPerSecond: c.Int64("qps"), Now: time.Now, Say: j.say,
-			Dial: direct.Dial(credentials.Redis).On(c.Context),
+			Dial: credentials.Redis(j.top.GetCluster(), j.namespace).On(c.Context),
 		}
 		if p.options.Namespace, err = j.target(p.Number); err != nil {
 			return err

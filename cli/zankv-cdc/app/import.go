@@ -189,6 +189,7 @@ func sourceConfig(c *cli.Context) (config source.Config, err error) {
 	}
 	config.Address, config.User = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "6379")), u.User.Username()
 	config.Password, _ = u.User.Password()
+	config.Network = direct.Network(c.Context)
 	config.Password = cmp.Or(config.Password, os.Getenv(sourcePasswordEnv))
 	if c.IsSet("source-password-file") {
 		if config.Password, err = program.FirstLine(c.String("source-password-file")); err != nil {

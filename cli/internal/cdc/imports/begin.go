@@ -140,7 +140,8 @@ func (o *Options) askLimits(ctx context.Context, t *target) (restore.Limits, err
 		return restore.Limits{}, err
 	}
 	limits, err := restore.AskLimits(restore.Options{
-		Namespace: o.Namespace, Password: o.Password, Dial: direct.Dial(credentials.Redis).On(ctx),
+		Namespace: o.Namespace, Password: o.Password,
+		Dial: credentials.Redis(t.topology.Cluster, o.Namespace).On(ctx),
 	}, t.topology)
 	if limits.Key != 0 { // a silent node with lower limits refuses such keys itself
 		err = nil

@@ -101,12 +101,8 @@ func Look(ctx context.Context, nodes, kafka []string, namespace string) (*Standi
 	s := &survey{Standing: &Standing{At: time.Now().UTC().Format(time.RFC3339)}, tried: map[string]bool{},
 		topics: links.Topics{URIs: kafka}, only: namespace}
 	defer s.close()
-	for _, node := range nodes {
-		if answers, err := s.ask(ctx, node); err != nil {
-			return nil, err
-		} else if !answers {
-			s.Silent = append(s.Silent, node)
-		}
+	if err := s.askGiven(ctx, nodes); err != nil {
+		return nil, err
 	}
 	if len(s.all) == 0 {
 		return nil, failure.New(failure.Unavailable, "check that the nodes run, and that their gRPC port (12382 by "+

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/zankv/zankv/cdc/base/canvass"
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
@@ -51,6 +52,42 @@ func (s *survey) find(id string) *known {
 		return &s.all[i]
 	}
 	return nil
+}
+
+// askGiven adds the clusters of the user's addresses. If a cluster that answers has a node at one of them, that
+// address stands for it, whether it is silent or leads to a stranger.
+func (s *survey) askGiven(ctx context.Context, nodes []string) error {
+	for _, node := range nodes {
+		if answers, err := s.ask(ctx, node); err != nil {
+			return err
+		} else if !answers {
+			s.Silent = append(s.Silent, node)
+		}
+	}
+	for _, k := range s.all {
+		if address := k.peer.Addresses(); !k.has(address) && s.knows(address) {
+			canvass.Warn(ctx, address, fmt.Sprintf("it leads to cluster %.80q, but another has registered it", k.id))
+			s.close()
+			s.all, s.Silent, s.Unchecked, s.tried = nil, nil, nil, map[string]bool{}
+			return s.askGiven(ctx, slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return n == address }))
+		}
+	}
+	for _, address := range s.Silent {
+		if s.knows(address) {
+			canvass.Warn(ctx, address, "it doesn't answer")
+		}
+	}
+	s.Silent = slices.DeleteFunc(s.Silent, s.knows)
+	return nil
+}
+
+func (k known) has(address string) bool {
+	return slices.ContainsFunc(k.top.Nodes, func(n *replaypb.Node) bool { return n.Grpc == address })
+}
+
+// knows reports whether an address is that of a node whose cluster answers.
+func (s *survey) knows(address string) bool {
+	return slices.ContainsFunc(s.all, func(k known) bool { return k.has(address) })
 }
 
 // ask adds the cluster of some nodes. It returns false if none of them answers, or if a partition has no

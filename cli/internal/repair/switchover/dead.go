@@ -131,7 +131,7 @@ func leads(s *primacy.Side) bool {
 	return slices.ContainsFunc(s.Partitions, func(p primacy.Part) bool { return p.Error == "" })
 }
 
-// checkDead counts a cluster without leaders as dead, even if a node answers.
+// checkDead counts a cluster without leaders as dead, even if a node answers. Sides has asked all nodes for them.
 func (f *failover) checkDead(ctx context.Context) (err error) {
 	from, to := f.link.From.ID, f.link.To.ID
 	switch {
@@ -140,6 +140,9 @@ func (f *failover) checkDead(ctx context.Context) (err error) {
 		err = f.refuseUnlessForced(failure.New(failure.Refused, fmt.Sprintf("use a planned switchover: zankv-repair "+
 			"switchover --from %s --to %s%s. --force closes %s and opens %s anyway, without waiting for the last writes",
 			f.From, f.To, f.flags(), from, to), "cluster %s answers", from))
+	case f.from == nil:
+		err = f.refuseUnlessForced(failure.New(failure.Refused, fmt.Sprintf("check that its HTTP ports can be reached "+
+			"from here. --force opens %s anyway", to), "a node of %s answers, but none says who leads", from))
 	case f.from.some(leads):
 		err = f.refuseUnlessForced(failure.New(failure.Refused, fmt.Sprintf("a switchover needs all leaders, so bring "+
 			"the nodes back. --force closes the remaining partitions and opens %s anyway", to),

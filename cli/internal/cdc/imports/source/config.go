@@ -34,6 +34,8 @@ type Config struct {
 	Address string
 	Login
 	TLS *tls.Config // nil for clear text
+	// Network is direct.Network, because go-redis dials with a context of its own. It may be nil.
+	Network direct.Dial
 }
 
 // dial connects to a server. Its certificate may name its own host, or the configured one.
@@ -46,6 +48,9 @@ func (c *Config) dial(ctx context.Context, address string) (net.Conn, error) {
 }
 
 func (c *Config) dialAs(ctx context.Context, address, named string) (net.Conn, error) {
+	if c.Network != nil {
+		ctx = direct.WithNetwork(ctx, c.Network)
+	}
 	conn, err := direct.TCP(ctx, address)
 	if err != nil || c.TLS == nil {
 		return conn, err
