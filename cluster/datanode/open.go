@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
-	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/durable"
@@ -135,15 +134,16 @@ func (n *Node) openStreams() (err error) {
 	o := &n.opts
 	n.feeds, err = feeds.New(feeds.Options{
 		ClusterID: o.ClusterID, DataDir: o.DataDir, Address: o.grpcAddress(), LogOnly: o.SyncRole != nil,
-		Meta: n.known, Table: n.table, Space: n.space, Latency: n.latency, Guard: o.Guard, Dial: o.Dial,
+		Meta: n.known, Table: n.table, Space: n.space, Latency: n.latency, Guard: o.Guard, Dial: o.dialOptions(),
 		Changefeeds: o.Changefeeds, MemoryBytes: o.Memory.Changefeeds, Logger: o.Logger,
 		Sessions: n.auth.Sessions(), IsOperator: n.auth.IsOperator,
 		MayUse: n.auth.MayUse, Holder: n.auth.Holder,
+		CutOff: func(namespace string, number uint32) bool { return n.front.Contact().Lost(namespace, int(number)) },
 	})
 	if err != nil {
 		return fmt.Errorf("changefeeds: %w", err)
 	}
-	n.peers = direct.HTTP(georep.RolesAtOnce, o.Dial)
+	n.peers = direct.PinTo(o.ClusterID).HTTP(georep.RolesAtOnce, o.Dial)
 	n.roles = georep.NewRoles(n.id, o.ClusterID, n.known, n.table, n.peers)
 	n.users = &auth.Users{ID: n.id, Meta: n.known, Table: n.table, Peers: n.peers}
 	n.databases = &databases.Catalog{
@@ -184,7 +184,8 @@ func (n *Node) openFrontEnd() (err error) {
 		ID: n.id, Meta: n.known, Table: n.table, Latency: n.latency, Transport: n.transport, Stats: &n.stats,
 	}
 	n.front, err = resp.New(resp.Options{
-		NodeID: uint64(n.id), Version: o.Version, Logger: o.Logger, DialOptions: []grpc.DialOption{o.Dial.Option()},
+		NodeID: uint64(n.id), Version: o.Version, Logger: o.Logger, DialOptions: o.dialOptions(),
+		ClusterID: o.ClusterID, CutOffAfter: 4 * max(time.Second, n.raft.ElectionTimeout()),
 		MaxClients: min(cmp.Or(o.MaxClients, may.redis), may.redis), MostClients: may.redis,
 		IdleTimeout: o.IdleTimeout, Slow: o.SlowCommands, Limits: o.Limits, MaxScanJobs: o.MaxScanJobs,
 		MemoryBudget: o.Memory.Clients, SearchBytes: o.Memory.Searches,
@@ -210,7 +211,7 @@ func (n *Node) openReplicas() (err error) {
 	n.admin = admin.Open(admin.Options{
 		ID: n.id, ClusterID: o.ClusterID, DataDir: o.DataDir, Meta: n.known, Table: n.table, Log: n.log, Raft: n.raft,
 		Transport: n.transport, Space: n.space, Front: n.front, Auth: n.auth, Databases: n.databases,
-		Clock: n.clocks.Wall, Now: o.clock(), Limits: &o.Limits, Scrub: o.Scrub, Peers: n.peers, Dial: o.Dial,
+		Clock: n.clocks.Wall, Now: o.clock(), Limits: &o.Limits, Scrub: o.Scrub, Peers: n.peers,
 		Logger: o.Logger, LogLevel: o.LogLevel,
 	})
 	n.keeper, err = lifecycle.Open(lifecycle.Options{

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -85,13 +86,13 @@ func (n *Node) routes() http.Handler {
 	n.admin.Routes(mux)
 	n.health.Routes(mux)
 	n.stats.Routes(mux)
-	return n.gate.Labeled(n.latency.UnlessStuck(n.auth.HTTP(mux)))
+	return n.gate.Labeled(n.recipient().HTTP(n.latency.UnlessStuck(n.auth.HTTP(mux))))
 }
 
 // services returns the server with the node's gRPC services.
 func (n *Node) services() *grpc.Server {
 	options := append(feed.ServerOptions(), grpc.MaxRecvMsgSize(limits.Message), grpc.MaxSendMsgSize(limits.Message))
-	s := grpc.NewServer(append(options, n.auth.GRPC()...)...)
+	s := grpc.NewServer(slices.Concat(options, n.recipient().GRPC(), n.auth.GRPC())...)
 	n.front.RegisterForward(s)
 	n.feeds.Register(s)
 	n.clusters.Register(s)

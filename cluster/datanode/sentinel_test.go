@@ -209,3 +209,37 @@ func TestBlockedClientsGetReadOnly(t *testing.T) {
 		}
 	})
 }
+
+func TestStrangerAtAPeersAddressFencesNothing(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startOldPrimary(t, 1, 10, farAway)
+		n := c.nodes[0]
+		for _, step := range [][2]string{{"elsewhere", "OK"}, {"elsewhere " + n.opts.ClusterID, "READONLY"}} {
+			c.peers[0].answer.Store(&nodeapi.Primary{
+				Cluster: "new", InContact: true, Writable: true, Sole: true, Generation: time.Now().UnixMilli(), Hears: step[0],
+			})
+			time.Sleep(5 * time.Second)
+			if got := talk(t, n, n.bound).do("SET k v"); !strings.Contains(got, step[1]) {
+				t.Errorf("a cluster that hears %q is open: SET gives %s, want %s", step[0], got, step[1])
+			}
+		}
+	})
+}
+
+func TestCutOffSentinelDismissesSubscribers(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startOldPrimary(t, 3, 10, farAway)
+		conn, err := c.net.Host().Dial(t.Context(), c.nodes[0].sentinel)
+		must(t, err)
+		defer conn.Close()
+		fmt.Fprint(conn, "SUBSCRIBE +switch-master\r\n")
+		c.cutOff(c.nodes[0], true)
+		defer c.cutOff(c.nodes[0], false)
+		must(t, conn.SetDeadline(time.Now().Add(10*time.Second)))
+		if got, err := io.ReadAll(conn); err != nil || !strings.Contains(string(got), "subscribe") {
+			t.Errorf("got %q and %v, want the confirmation and the connection's end", got, err)
+		}
+	})
+}

@@ -33,7 +33,8 @@ type fakePeer struct {
 // open makes the peer's cluster the sole primary.
 func (p *fakePeer) open() {
 	p.answer.Store(&nodeapi.Primary{
-		Cluster: "dc-b", InContact: true, Writable: true, Sole: true, Generation: time.Now().UnixMilli(),
+		Cluster: p.answer.Load().Cluster, InContact: true, Writable: true, Sole: true,
+		Generation: time.Now().UnixMilli(),
 	})
 }
 
@@ -83,7 +84,7 @@ func startOldPrimary(t *testing.T, nodes, electionTicks int, roundTrips ...time.
 
 func (c *oldPrimary) addPeer(roundTrip time.Duration) *fakePeer {
 	p := &fakePeer{host: c.net.Host()}
-	p.answer.Store(&nodeapi.Primary{Cluster: fmt.Sprint("dc-", len(c.peers)), InContact: true})
+	p.answer.Store(&nodeapi.Primary{Cluster: fmt.Sprintf("dc-%c", 'b'+len(c.peers)), InContact: true})
 	p.server = &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if answer := p.answer.Load(); wait.For(req.Context(), roundTrip) == nil {
 			nodeapi.Reply(w, answer)

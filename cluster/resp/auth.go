@@ -3,6 +3,7 @@ package resp
 import (
 	"strings"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/command"
 )
 
@@ -33,6 +34,10 @@ func auth(who *session, r *command.Reply, args [][]byte) {
 
 // hello answers HELLO. If any part of it fails, nothing is changed.
 func hello(who *session, r *command.Reply, args [][]byte) {
+	if len(args) == 5 && string(args[2]) == direct.HelloOption {
+		who.srv.contact.greetTool(r, string(args[3]), string(args[4]))
+		return
+	}
 	h, problem := parseHello(args)
 	switch {
 	case problem != "":

@@ -52,6 +52,8 @@ type Executor interface {
 	// Leading reports whether this replica believes that it leads. It is a hint for routing, not a
 	// promise.
 	Leading() bool
+	// LacksQuorum reports whether the replica has heard from no quorum for a while.
+	LacksQuorum() bool
 }
 
 // Namespace is a namespace's configuration as the front end needs it. It is immutable: a change of

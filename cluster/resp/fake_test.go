@@ -155,6 +155,8 @@ func (r *fakeReplica) Prefetch(_ *store.Prefetcher, key []byte) {
 	}
 }
 
+func (r *fakeReplica) LacksQuorum() bool { return false }
+
 func (r *fakeReplica) Leading() bool { return r.p.leader.Load() == r.node }
 
 func (r *fakeReplica) ReadPoint() (command.ReadPoint, bool) {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -16,8 +17,9 @@ var maxPosition = event.Position{Term: math.MaxUint64, Index: math.MaxUint64}
 
 // feedStream is one stream of an XREAD.
 type feedStream struct {
-	key []byte
-	in  FeedReader // nil if the key doesn't exist
+	key       []byte
+	in        FeedReader // nil if the key doesn't exist
+	partition int
 	// listed says that the stream is in the reply even without entries.
 	listed bool
 	feedEntries
@@ -147,6 +149,9 @@ func (f *feedReading) run() (problem string) {
 	if problem = f.open(ctx); problem == "" {
 		problem = f.look()
 	}
+	if problem == "" && f.found() == 0 && f.stranded() {
+		problem = noLeader
+	}
 	if problem == "" && f.found() == 0 && f.q.Block >= 0 && !c.tx.answering {
 		problem = f.await()
 	}
@@ -171,6 +176,7 @@ func (f *feedReading) open(ctx context.Context) (problem string) {
 					return problem
 				}
 			}
+			s.partition = partition
 			s.in = f.c.session.feed().OpenFeed(ctx, f.c.session.mu.bound, partition, from)
 		}
 		f.streams = append(f.streams, s)
@@ -227,6 +233,13 @@ func (f *feedReading) read() (problem string) {
 		}
 	}
 	return ""
+}
+
+// stranded reports whether a stream's new events don't reach this node.
+func (f *feedReading) stranded() bool {
+	return slices.ContainsFunc(f.streams, func(s feedStream) bool {
+		return s.in != nil && f.c.srv.contact.stillLost(f.c.session.ns, s.partition)
+	})
 }
 
 // found returns the number of streams with events.
@@ -297,6 +310,10 @@ func (f *feedReading) await() (problem string) {
 
 // awaitOnce waits once. more is false if the whole wait is over.
 func (f *feedReading) awaitOnce(w *wait, late <-chan time.Time) (problem string, more bool) {
+	loss := f.c.srv.contact.nextLoss()
+	if f.stranded() {
+		return noLeader, false
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	woken := make(chan error, len(f.streams))
 	waiting := 0
@@ -317,6 +334,11 @@ func (f *feedReading) awaitOnce(w *wait, late <-chan time.Time) (problem string,
 		again = time.After(f.again)
 	}
 	select {
+	case <-loss:
+		if f.stranded() { // another look could wait for other nodes
+			return noLeader, false
+		}
+		return "", true
 	case <-again:
 		return "", true
 	case err := <-woken:

@@ -61,6 +61,7 @@ type forwarder struct {
 }
 
 type streamKey struct {
+	node  uint64
 	addr  string
 	large bool
 }
@@ -175,7 +176,7 @@ func (p *nodeStream) poke() { wakeup.Send(p.kick) }
 // streamTo returns the stream to a node for large or for small lanes, and makes it if needed.
 func (f *forwarder) streamTo(to Node, large bool) (*nodeStream, error) {
 	addr := net.JoinHostPort(to.Host, strconv.Itoa(to.GRPCPort))
-	key := streamKey{addr, large}
+	key := streamKey{to.ID, addr, large}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if p := f.mu.peers[key]; p != nil {
@@ -245,13 +246,13 @@ func (p *nodeStream) run() {
 		if err != nil && !left && p.f.ctx.Err() == nil && !p.down.Swap(true) {
 			p.f.srv.opt.Logger.Warn("forwarding to a node broke off", "address", p.addr, "error", err)
 		}
-		p.fail(left)
+		p.fail(left || direct.Misdirected(err))
 	}
 }
 
 // stream opens a stream and sends frames until it breaks.
 func (p *nodeStream) stream() error {
-	ctx, cancel := context.WithCancel(p.f.ctx)
+	ctx, cancel := context.WithCancel(direct.ToNode(p.f.ctx, p.node.ID))
 	defer cancel()
 	stream, err := forwardpb.NewForwardClient(p.conn).Exchange(ctx)
 	if err != nil {
@@ -390,10 +391,11 @@ func (p *nodeStream) overdue(now, waiting time.Time) (late []*flight) {
 	return late
 }
 
-// replaced reports whether another node than this one is known to lead a partition.
+// replaced reports whether another node than this one is known to lead a partition, or the leader is lost.
 func (p *nodeStream) replaced(ns *Namespace, partition int) bool {
 	leader, known := p.f.srv.backend.Leader(ns, partition)
-	return known && (leader.Host != p.node.Host || leader.GRPCPort != p.node.GRPCPort)
+	return known && (leader.Host != p.node.Host || leader.GRPCPort != p.node.GRPCPort) ||
+		p.f.srv.contact.stillLost(ns, partition)
 }
 
 // lose ends a flight whose answer will not come. A write that may have been sent gets the outcome

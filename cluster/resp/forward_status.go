@@ -60,7 +60,7 @@ func (s *Server) statusAt(
 	if err != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(s.forwarder.ctx, patience)
+	ctx, cancel := context.WithTimeout(direct.ToNode(s.forwarder.ctx, node.ID), patience)
 	defer cancel()
 	ctx = metadata.AppendToOutgoingContext(ctx, direct.PasswordKey, password)
 	answer, err := forwardpb.NewForwardClient(p.conn).Status(ctx, req)

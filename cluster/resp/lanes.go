@@ -222,7 +222,7 @@ func (ls *lanes) start(l *lane) bool {
 		ls.pending.Add(1)
 		exec.Submit(l.reqs, ls.done)
 		return true
-	case away && ls.forwards(l):
+	case away && ls.forwards(l) && !ls.srv.contact.stillLost(l.ns, l.partition):
 		l.local = false
 		ls.pending.Add(1)
 		if exec != nil {

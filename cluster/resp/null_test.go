@@ -32,6 +32,7 @@ func (*nullExecutor) Unblock(*command.Request, command.UnblockHow) {}
 func (*nullExecutor) ExpectReads() {}
 
 func (*nullExecutor) Prefetch(*store.Prefetcher, []byte) {}
+func (*nullExecutor) LacksQuorum() bool                  { return false }
 func (*nullExecutor) Leading() bool                      { return true }
 
 func (*nullExecutor) ReadPoint() (p command.ReadPoint, ok bool) { return p, false }

@@ -95,6 +95,11 @@ type Options struct {
 	// RetryFor is how long a command is retried while its partition has no reachable leader (4
 	// seconds).
 	RetryFor time.Duration
+	// CutOffAfter is how long a partition's leader must be out of reach until nothing waits for it (contact.go).
+	// 0 means for ever.
+	CutOffAfter time.Duration
+	// ClusterID is the id of the node's cluster.
+	ClusterID string
 	// ForwardTimeout is how long the node waits for the answer to a forwarded command (10 seconds, or twice
 	// the time of a script). Commands with much work get a multiple of it.
 	ForwardTimeout time.Duration

@@ -179,7 +179,8 @@ func (f *forwarder) read(to Node, k *call, pass func([]byte) error) (answered bo
 	if err != nil {
 		return false, nil
 	}
-	ctx, cancel := context.WithCancel(metadata.AppendToOutgoingContext(f.ctx, direct.PasswordKey, k.ns.Password))
+	ctx := metadata.AppendToOutgoingContext(direct.ToNode(f.ctx, to.ID), direct.PasswordKey, k.ns.Password)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	overdue := time.AfterFunc(f.srv.opt.ForwardTimeout, cancel)
 	defer overdue.Stop()

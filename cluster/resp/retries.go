@@ -36,7 +36,7 @@ func (r *retries) next(l *lane, started bool) bool {
 			r.deadline = limit
 		}
 	}
-	if r.hurried || !now.Before(r.deadline) || r.srv.grown(l.ns) != nil {
+	if r.hurried || !now.Before(r.deadline) || r.srv.grown(l.ns) != nil || r.srv.contact.stillLost(l.ns, l.partition) {
 		return false
 	}
 	t := time.NewTimer(r.backoff.Next())

@@ -60,6 +60,7 @@ type Server struct {
 	rates     rates
 	peak      peak
 	outages   outages
+	contact   Contact
 	news      leaderNotifier
 	channels  *pubsub.Broker
 	tracked   tracked
@@ -103,7 +104,7 @@ func New(opt Options) (*Server, error) {
 	s.stats.init()
 	s.settings.init(&opt)
 	s.applySettings()
-	s.paused.changed, s.holds.srv = make(chan struct{}), s
+	s.paused.changed, s.holds.srv, s.contact.srv = make(chan struct{}), s, s
 	s.cursors = cursors.New(opt.NodeID, s.tableBytes())
 	s.tracked.most = s.tableBytes()
 	s.mu.conns = make(map[uint64]*conn)
@@ -250,7 +251,9 @@ func (s *Server) Run(ctx context.Context) error {
 		case <-s.stop:
 			return nil
 		case <-t.C:
-			s.sweep(s.tick.Add(1))
+			tick := s.tick.Add(1)
+			s.contact.sample(tick)
+			s.sweep(tick)
 			s.rates.sample(s)
 			s.peak.sample()
 			s.outages.sample(s)
@@ -277,7 +280,7 @@ func (s *Server) sweep(tick int64) {
 		}
 		since := c.out.writing.Load()
 		switch {
-		case hangs && c.waitsForDisk(tick):
+		case hangs && c.waitsForDisk(tick), s.contact.strands(c):
 			c.nc.Close()
 		case (c.subs.any() || c.tracking.broadcasts() || c.copying.Load()) && c.excluded():
 			c.nc.Close()

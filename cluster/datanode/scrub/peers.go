@@ -119,8 +119,8 @@ func (s *Scrubber) post(ctx context.Context, node meta.NodeID, name string, req 
 	if err != nil {
 		return err
 	}
-	resp, err := nodeapi.Client{HTTP: s.client, Limit: mostBytes}.Do(ctx, nodeapi.Request{
-		Method: http.MethodPost, Address: address, Target: Path + "/" + name + "/replica", Body: body,
+	resp, err := nodeapi.Client{HTTP: s.opts.Peers, Limit: mostBytes}.Do(ctx, nodeapi.Request{
+		Method: http.MethodPost, Address: address, Node: node, Target: Path + "/" + name + "/replica", Body: body,
 	})
 	switch {
 	case resp == nil:

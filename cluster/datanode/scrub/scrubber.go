@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
 )
@@ -68,14 +67,13 @@ type Options struct {
 	// Save writes the file that Load reads. Load returns nothing if there is none.
 	Save   func([]byte) error
 	Load   func() ([]byte, error)
-	Dial   direct.Dial
+	Peers  *http.Client // for the other nodes' HTTP APIs
 	Logger *slog.Logger
 }
 
 // Scrubber is a node's part in comparing replicas.
 type Scrubber struct {
 	opts   Options
-	client *http.Client
 	asks   chan ask
 	wake   chan struct{}
 	silent sync.Map // by node: the time of its last timeout
@@ -100,7 +98,7 @@ func Open(opts Options) *Scrubber {
 	opts.Period = cmp.Or(opts.Period, DefaultPeriod)
 	opts.BytesPerSecond = cmp.Or(opts.BytesPerSecond, DefaultBytesPerSecond)
 	s := &Scrubber{
-		opts: opts, client: direct.HTTP(1, opts.Dial), asks: make(chan ask), wake: make(chan struct{}, 1),
+		opts: opts, asks: make(chan ask), wake: make(chan struct{}, 1),
 		schedules: map[string]*schedule{},
 	}
 	s.mu.records, s.mu.instances = s.load(), map[string]instance{}
@@ -113,7 +111,6 @@ func (s *Scrubber) partBytes() int64 { return min(max(s.opts.BytesPerSecond/2, 1
 // Run compares the partitions that the node leads, until ctx ends. Call it when the replicas are
 // open.
 func (s *Scrubber) Run(ctx context.Context) {
-	defer s.client.CloseIdleConnections()
 	defer s.save()
 	s.background = time.Now().Add(min(warmUp, s.opts.Period))
 	var rested time.Time // the end of the pause after the last turn

@@ -10,7 +10,7 @@
 // A node has one stream to each other node. It carries the node's messages, and the topics whose
 // number of subscribers has changed. Settle waits until the other nodes know the latest subscriptions.
 // A client that is told of its subscription only after that gets what is published anywhere from
-// then on.
+// then on. A ping on the stream every two seconds shows which nodes can be reached.
 //
 // # Invariants
 //

@@ -8,12 +8,14 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/resp/pubsub/pubsubpb"
 )
@@ -25,6 +27,10 @@ const (
 	overhead    = 128      // bytes that a waiting message costs beyond its content
 	settleTime  = time.Second
 	retryAfter  = 100 * time.Millisecond
+	// pingEvery is the time between two pings, and the time for an answer.
+	pingEvery = 2 * time.Second
+	// retryMisdirected is the pause after the address has led to another process.
+	retryMisdirected = time.Second
 	// retryOlder is the pause after a node has said that it doesn't know the service. When it does,
 	// it connects here, which ends the pause.
 	retryOlder = 10 * time.Second
@@ -38,7 +44,9 @@ type link struct {
 	stop  context.CancelFunc
 	kick  chan struct{} // there is something to send
 	again chan struct{} // the other node has connected here, so it can be reached
-	mu    struct {
+	// down says that the last stream has failed for lack of a connection, or that a ping got no answer in time.
+	down, pinged atomic.Bool
+	mu           struct {
 		sync.Mutex
 		open      bool // messages may wait: there is a stream, or an attempt to open one
 		messages  []*pubsubpb.Message
@@ -76,6 +84,19 @@ func (b *Broker) SetNodes(nodes []Node) {
 	b.countChangesLocked()
 }
 
+// Unreachable returns the nodes that this one has no connection to, or that don't answer on it.
+func (b *Broker) Unreachable() map[uint64]bool {
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	down := map[uint64]bool{}
+	for id, l := range b.links {
+		if l.down.Load() {
+			down[id] = true
+		}
+	}
+	return down
+}
+
 func (b *Broker) connectLocked(n Node) {
 	conn, err := b.opt.Dial(n.Addr)
 	if err != nil {
@@ -84,7 +105,7 @@ func (b *Broker) connectLocked(n Node) {
 	}
 	l := &link{b: b, node: n, conn: conn, kick: make(chan struct{}, 1), again: make(chan struct{}, 1)}
 	l.mu.open, l.mu.progress, l.mu.missed = true, make(chan struct{}), make(map[string]bool)
-	ctx, stop := context.WithCancel(b.ctx)
+	ctx, stop := context.WithCancel(direct.ToNode(b.ctx, n.ID))
 	l.stop = stop
 	b.links[n.ID] = l
 	b.group.Go(func() { l.run(ctx) })
@@ -129,7 +150,10 @@ func (l *link) run(ctx context.Context) {
 		pause := retryAfter
 		if status.Code(err) == codes.Unimplemented {
 			pause = retryOlder
+		} else if direct.Misdirected(err) {
+			pause = retryMisdirected
 		}
+		l.down.Store(status.Code(err) == codes.Unavailable)
 		l.fail(err)
 		retry := time.NewTimer(pause)
 		select {
@@ -153,6 +177,9 @@ func (l *link) stream(ctx context.Context) error {
 		return err
 	}
 	l.begin()
+	l.pinged.Store(false)
+	pings := time.NewTicker(pingEvery)
+	defer pings.Stop()
 	ended := make(chan error, 1)
 	go func() { ended <- l.receive(stream) }()
 	for {
@@ -165,10 +192,22 @@ func (l *link) stream(ctx context.Context) error {
 		}
 		select {
 		case <-l.kick:
+		case <-pings.C:
+			l.ping()
 		case err := <-ended:
 			return err
 		}
 	}
+}
+
+// ping announces the version again, which the node answers. gRPC's keepalive needs 15 s to find a silent line.
+func (l *link) ping() {
+	if l.pinged.Swap(true) {
+		l.down.Store(true)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.announced = 0
 }
 
 // begin marks all topics as changed, because the node forgets them with each stream.
@@ -228,6 +267,8 @@ func (l *link) receive(stream grpc.BidiStreamingClient[pubsubpb.Frame, pubsubpb.
 		if err != nil {
 			return err
 		}
+		l.pinged.Store(false)
+		l.down.Store(false)
 		l.progress(func() { l.mu.known, l.mu.behind = k.Version, false })
 	}
 }

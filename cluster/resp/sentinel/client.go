@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/zankv/zankv/cdc/event/glob"
@@ -15,12 +16,13 @@ import (
 
 // client is a connection.
 type client struct {
-	server *Server
-	nc     net.Conn
-	end    context.CancelFunc // disconnects it
-	id     int64
-	began  time.Time
-	events chan event // those that aren't written yet
+	server  *Server
+	nc      net.Conn
+	end     context.CancelFunc // disconnects it
+	id      int64
+	began   time.Time
+	events  chan event  // those that aren't written yet
+	listens atomic.Bool // it was subscribed after its last command
 
 	quits            bool
 	user, clientName string
@@ -65,7 +67,7 @@ func (c *client) run(ctx context.Context) {
 
 func (c *client) read(in []byte) ([]byte, error) {
 	var until time.Time
-	if !c.subscribed() { // only this goroutine changes that
+	if c.listens.Store(c.subscribed()); !c.subscribed() { // only this goroutine changes that
 		until = time.Now().Add(idleFor)
 	}
 	if err := c.nc.SetReadDeadline(until); err != nil {

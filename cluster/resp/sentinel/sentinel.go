@@ -124,6 +124,17 @@ func (s *Server) Observe(master string) {
 	}
 }
 
+// Dismiss disconnects the subscribers. It doesn't wait.
+func (s *Server) Dismiss() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.mu.clients {
+		if c.listens.Load() {
+			c.end()
+		}
+	}
+}
+
 // counts returns the number of clients, and of the master's moves.
 func (s *Server) counts() (clients int, epoch int64) {
 	s.mu.Lock()

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/bytesize"
-	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/datanode/internal/auth"
 	"github.com/zankv/zankv/cluster/datanode/internal/databases"
@@ -42,7 +41,6 @@ type Options struct {
 	Now       func() time.Time // the wall clock
 	Limits    *command.Limits
 	Peers     *http.Client // for the other nodes' HTTP APIs
-	Dial      direct.Dial
 	Logger    *slog.Logger
 	LogLevel  *slog.LevelVar // may be nil
 	Auth      *auth.Guard

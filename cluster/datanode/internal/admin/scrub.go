@@ -32,7 +32,7 @@ type Scrubs struct {
 
 func openScrubber(o *Options) *scrub.Scrubber {
 	return scrub.Open(scrub.Options{
-		Settings: o.Scrub, Node: o.ID, Dial: o.Dial, Logger: o.Logger,
+		Settings: o.Scrub, Node: o.ID, Peers: o.Peers, Logger: o.Logger,
 		Rebuild: func(r *partition.Replica, reason error) { r.NoteDamage(reason) },
 		Copy: func(r scrub.Replica) string {
 			return datadir.CopyName(datadir.ReplicaDir(o.DataDir, replicas.PartitionID(r.Name())))

@@ -19,7 +19,7 @@ import (
 
 // GRPC returns the options that hold each call of the gRPC server against grpcRules.
 func (g *Guard) GRPC() []grpc.ServerOption {
-	return []grpc.ServerOption{grpc.UnaryInterceptor(g.guardCall), grpc.StreamInterceptor(g.guardStream)}
+	return []grpc.ServerOption{grpc.ChainUnaryInterceptor(g.guardCall), grpc.ChainStreamInterceptor(g.guardStream)}
 }
 
 // grpcCall is a call with its sender and its rule.

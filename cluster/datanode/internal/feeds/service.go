@@ -6,7 +6,6 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cdc/changefeed/worker"
@@ -47,11 +46,13 @@ type Options struct {
 	Space     *disk.Space
 	Latency   *disk.Latency
 	Guard     *memory.Guard
-	Dial      direct.Dial
+	Dial      []grpc.DialOption
 	Logger    *slog.Logger
 	Meta      meta.Watcher
 	Changefeeds
 	MemoryBytes int64 // for all changefeeds that this node runs
+	// CutOff is worker.Options.CutOff.
+	CutOff func(namespace string, partition uint32) bool
 	// Sessions is the Registry as processes outside the cluster see it.
 	Sessions changefeed.Registry
 	// IsOperator reports whether a gRPC call comes from the operator.
@@ -77,8 +78,8 @@ type Service struct {
 // New returns a Service. The caller must close it, also after an error.
 func New(o Options) (*Service, error) {
 	sv := &Service{o: o}
-	sv.server = feed.NewServer(directory{sv}, feed.Options{PeerDial: []grpc.DialOption{o.Dial.Option()}})
-	sv.Copies = psync.New(directory{sv}, o.DataDir, o.Space.HasRoom, o.Logger, o.Dial.Option())
+	sv.server = feed.NewServer(directory{sv}, feed.Options{PeerDial: o.Dial})
+	sv.Copies = psync.New(directory{sv}, o.DataDir, o.Space.HasRoom, o.Logger, o.Dial...)
 	return sv, sv.openChangefeeds()
 }
 
@@ -115,7 +116,7 @@ func (sv *Service) openChangefeeds() error {
 	}
 	address := o.Address
 	far, err := worker.NewFeedSource(worker.FeedSourceOptions{
-		Cluster: o.ClusterID, Nodes: []string{address}, Dial: []grpc.DialOption{o.Dial.Option()}, Logger: o.Logger,
+		Cluster: o.ClusterID, Nodes: []string{address}, Dial: o.Dial, Logger: o.Logger,
 	})
 	if err != nil {
 		return err
@@ -137,7 +138,7 @@ func (sv *Service) openChangefeeds() error {
 	sv.budget = changefeed.NewBudget(o.MemoryBytes)
 	sv.Manager, err = worker.New(worker.Options{
 		Registry: o.Registry, Source: sv.Source, Sinks: o.Sinks, OpenArchive: o.OpenArchive, Process: address,
-		Budget: sv.budget, Logger: o.Logger,
+		Budget: sv.budget, CutOff: o.CutOff, Logger: o.Logger,
 	})
 	return err
 }

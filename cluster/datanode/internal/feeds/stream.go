@@ -6,8 +6,6 @@ import (
 	"io"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/resp"
@@ -25,7 +23,7 @@ func (sv *Service) OpenFeed(ctx context.Context, namespace string, partition int
 // FeedEnds implements resp.Feed. It asks the partition's leader.
 func (sv *Service) FeedEnds(ctx context.Context, namespace string, partition int) (resp.FeedEnds, error) {
 	own := sv.o.Address
-	asked := feed.NewConsumers([]string{own}, sv.o.Dial.Option())
+	asked := feed.NewConsumers([]string{own}, sv.o.Dial...)
 	defer asked.Close()
 	log, err := asked.Retained(ctx, namespace, uint32(partition))
 	if err != nil {
@@ -174,7 +172,7 @@ func (s *stream) connect(follow bool) (err error) {
 	s.far, err = feed.Open(ctx, feed.Config{
 		Nodes: s.nodes, Namespace: s.namespace, Partition: s.partition,
 		From: s.from, Follow: follow, Stale: true, GiveUp: feedPatience, Logger: s.feeds.o.Logger,
-		Dial: []grpc.DialOption{s.feeds.o.Dial.Option()},
+		Dial: s.feeds.o.Dial,
 	})
 	if err != nil {
 		stop()

@@ -55,6 +55,7 @@ type Clusters struct {
 // NewClusters returns a node's Clusters.
 func NewClusters(o Options) *Clusters {
 	directory := replayDirectory{
+		self:    o.ID,
 		cluster: o.ClusterID, meta: o.Meta, table: o.Table, logOnly: o.SyncRole != nil, control: o.Control,
 	}
 	c := &Clusters{o: o, Directory: directory, Server: serve.NewServer(directory, o.Serve)}

@@ -216,7 +216,7 @@ func (l *leaders) askForRole(ctx context.Context, node *meta.NodeView, id meta.P
 }
 
 func (l *leaders) askNode(ctx context.Context, node *meta.NodeView, id meta.PartitionID, r request, got *answer) error {
-	sent := nodeapi.Request{Address: nodeapi.Address(&node.Node), Target: "/switch/" + id.String()}
+	sent := nodeapi.Request{Address: nodeapi.Address(&node.Node), Node: node.ID, Target: "/switch/" + id.String()}
 	if !r.reads() {
 		sent.Method = http.MethodPost
 		sent.Body, _ = json.Marshal(r) // strings and numbers always encode

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
@@ -142,7 +143,7 @@ func (c *Clusters) adopt(req *http.Request, want *initRequest) (_ *equal.Adopted
 
 // dialSelf connects to this cluster in the same way as another cluster does.
 func (c *Clusters) dialSelf() (*equal.Cluster, error) {
-	return equal.DialWith(c.o.Dial, []string{c.o.Address})
+	return equal.DialWith(c.o.Dial, []string{c.o.Address}, direct.PinTo(c.o.ClusterID))
 }
 
 // setIndex answers ZanKV's POST /syncer/setindex/<cluster> with an error. A position set by hand

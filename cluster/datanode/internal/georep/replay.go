@@ -26,6 +26,7 @@ import (
 // replayDirectory describes this cluster to other clusters' senders.
 type replayDirectory struct {
 	cluster string
+	self    meta.NodeID
 	meta    meta.Watcher
 	table   *replicas.Table
 	logOnly bool // the node's replicas have no keys
@@ -83,7 +84,7 @@ func (d replayDirectory) Topology(_ context.Context, name string) (*replaypb.Top
 		return nil, status.Errorf(codes.Unavailable, "replay: this node of cluster %s hasn't reached its metadata yet", d.cluster)
 	}
 	resp := &replaypb.TopologyResponse{Cluster: d.cluster, Namespaces: existing(view), NamesDatabases: true}
-	resp.Databases = map[string]uint32{}
+	resp.Speaker, resp.Databases = uint64(d.self), map[string]uint32{}
 	for _, name := range resp.Namespaces {
 		if number := view.Namespaces[name].Database; number != 0 {
 			resp.Databases[name] = uint32(number)
@@ -109,7 +110,8 @@ func (d replayDirectory) Topology(_ context.Context, name string) (*replaypb.Top
 	resp.Growths = serve.GrowthsOf(&ns.Namespace)
 	for i := range ns.Partitions {
 		p := &ns.Partitions[i]
-		one := &replaypb.Partition{Number: uint32(i), Leader: metacache.GRPCAddress(view, d.table.LeaderOf(name, i, p))}
+		leader, term := d.table.LeaderAndTerm(name, i, p)
+		one := &replaypb.Partition{Number: uint32(i), Leader: metacache.GRPCAddress(view, leader), Term: term}
 		for _, id := range p.Placement.Nodes {
 			if addr := metacache.GRPCAddress(view, id); addr != "" {
 				one.Replicas = append(one.Replicas, addr)

@@ -65,3 +65,11 @@ func PartitionsNamed(view *meta.View, namespace string) ([]meta.PartitionID, err
 func StoredNamespace(ctx context.Context, store meta.Catalog, name string) (meta.Namespace, error) {
 	return store.Update(ctx, name, func(*meta.Namespace) error { return nil })
 }
+
+// IsOthers reports whether an address is the HTTP or gRPC port of a live node, and none of self.
+func IsOthers(view *meta.View, self *meta.Node, address string) bool {
+	host, text, _ := net.SplitHostPort(address) // no node has a malformed one
+	port, _ := strconv.Atoi(text)
+	has := func(n *meta.Node) bool { return n.BroadcastAddr == host && (n.HTTPPort == port || n.GRPCPort == port) }
+	return !has(self) && slices.ContainsFunc(view.LiveNodes(), func(n *meta.NodeView) bool { return has(&n.Node) })
+}

@@ -20,6 +20,7 @@ import (
 type Front interface {
 	Dismiss(namespace string)
 	Holds() *resp.Holds
+	Contact() *resp.Contact
 	Admits(nc net.Conn, namespace, user string, password []byte) bool
 }
 

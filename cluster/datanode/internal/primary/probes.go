@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -25,21 +26,23 @@ const (
 // probes asks some nodes for GET /primary again and again. Each has a goroutine, so a dead one delays no other.
 type probes struct {
 	client    *http.Client
+	cluster   string // the own one
 	namespace string
 	pause     func() time.Duration
 	changed   func()
 
 	running sync.WaitGroup
 	stops   map[string]context.CancelFunc // belongs to the caller of set
+	owners  sync.Map                      // address → id of the cluster that is expected there
 
 	mu sync.Mutex
 	// answers has the last answer by HTTP address: nil after a failure, and no entry before the first request ends.
 	answers map[string]*nodeapi.Primary
 }
 
-func newProbes(client *http.Client, namespace string, pause func() time.Duration, changed func()) *probes {
+func newProbes(client *http.Client, cluster, namespace string, pause func() time.Duration, changed func()) *probes {
 	return &probes{
-		client: client, namespace: namespace, pause: pause, changed: changed,
+		client: client, cluster: cluster, namespace: namespace, pause: pause, changed: changed,
 		stops: map[string]context.CancelFunc{}, answers: map[string]*nodeapi.Primary{},
 	}
 }
@@ -50,6 +53,7 @@ func (p *probes) set(ctx context.Context, addresses []string) {
 		if !slices.Contains(addresses, address) {
 			stop()
 			delete(p.stops, address)
+			p.owners.Delete(address)
 			p.mu.Lock()
 			delete(p.answers, address)
 			p.mu.Unlock()
@@ -96,6 +100,15 @@ func (p *probes) ask(ctx context.Context, address string) *nodeapi.Primary {
 	a, err := c.Do(ctx, nodeapi.Request{Address: address, Target: "/primary/" + p.namespace})
 	var got nodeapi.Primary
 	if err != nil || json.Unmarshal(a.Body, &got) != nil || got.Cluster == "" {
+		return nil
+	}
+	// A cluster that has only got the address must neither fence this one nor get its clients. A peer that was rebuilt
+	// under another id has this cluster as its own peer.
+	if slices.Contains(strings.Fields(got.Hears), p.cluster) {
+		p.owners.Store(address, got.Cluster)
+	}
+	if owner, _ := p.owners.LoadOrStore(address, got.Cluster); owner != got.Cluster {
+		p.client.CloseIdleConnections() // the next request resolves the name again
 		return nil
 	}
 	return &got

@@ -62,7 +62,7 @@ func TestNodesAgreeWheneverTheyProbe(t *testing.T) {
 			for _, self := range voters {
 				var p *probes
 				pause := func() time.Duration { e.decide(self, p.all()); return calmPause }
-				p = newProbes(&http.Client{Transport: e}, "shop", pause, func() {})
+				p = newProbes(&http.Client{Transport: e}, "a", "shop", pause, func() {})
 				for _, other := range slices.DeleteFunc(slices.Clone(voters), func(name string) bool { return name == self }) {
 					phase := time.Duration(random.Int64N(int64(calmPause)))
 					group.Go(func() { time.Sleep(phase); p.run(ctx, other) })

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -52,6 +53,7 @@ type watch struct {
 		heard, yielded primacy.Rank
 		last           string    // the last master that was known
 		lastIsPeer     bool      // it is in another cluster
+		stranded       bool      // the node is cut off, and knows no master
 		served         bool      // the node has taken writes since it last saw the cluster closed
 		closing        time.Time // when the cluster closed; zero once its clients are disconnected
 	}
@@ -71,8 +73,8 @@ func newWatch(o *Options, namespace string, role *knownRole, server *sentinel.Se
 		o: o, namespace: namespace, role: role, sentinel: server,
 		fences: make(chan struct{}, 1), closes: make(chan struct{}, 1), asked: make(chan struct{}),
 	}
-	w.nodes = newProbes(o.Nodes, namespace, w.pause, w.decide)
-	w.peers = newProbes(o.Peers, namespace, w.pause, w.decide)
+	w.nodes = newProbes(o.Nodes, o.ClusterID, namespace, w.pause, w.decide)
+	w.peers = newProbes(o.Peers, o.ClusterID, namespace, w.pause, w.decide)
 	w.recheck = newRecheck(o.Now, w.askPeers, w.wakeReplicas)
 	if !isClosed(o.started) { // the node was down, and asked needs only the first answer
 		w.recheck.stalled.Store(w.recheck.raise())
@@ -148,7 +150,7 @@ func (w *watch) decide() {
 	peers := w.peerAnswers()
 	role, inContact := w.role.get()
 	v := &verdict{Primary: answerOf(w.o, view, &ns.Namespace, role, inContact), others: w.others(view, peers)}
-	v.alone = ns.SentinelPeers == ""
+	v.alone, v.Hears = ns.SentinelPeers == "", clustersOf(peers)
 	w.mu.heard = latestSole(w.mu.heard, peers...)
 	replaced := w.mu.heard.Above(primacy.Rank{Generation: role.Generation, Cluster: w.o.ClusterID})
 	v.standby = resp.Standby{Closed: role.SyncerWriteOnly, Fenced: replaced && w.mu.heard != w.mu.yielded}
@@ -194,6 +196,16 @@ func (w *watch) peerAnswers() (all []*nodeapi.Primary) {
 		}
 	}
 	return all
+}
+
+// clustersOf returns nodeapi.Primary.Hears.
+func clustersOf(answers []*nodeapi.Primary) string {
+	var ids []string
+	for _, a := range answers {
+		ids = append(ids, a.Cluster)
+	}
+	slices.Sort(ids)
+	return strings.Join(slices.Compact(ids), " ")
 }
 
 // candidates returns the candidates with their answers. complete says that each was asked at least once.
@@ -258,9 +270,16 @@ func (w *watch) announceLocked(v *verdict) {
 		w.o.Logger.Info("clients are sent to a master", "namespace", w.namespace, "address", v.Master)
 		w.mu.last, w.mu.lastIsPeer = v.Master, v.standby.Primary != ""
 	}
-	if w.sentinel != nil {
-		w.sentinel.Observe(v.Master)
+	if w.sentinel == nil {
+		return
 	}
+	w.sentinel.Observe(v.Master)
+	// Another Sentinel may know the master. Clients that return stay, because this one may hear of a failover.
+	stranded := v.Master == "" && !v.InContact && w.o.Front.Contact().Lacks(w.namespace) != ""
+	if stranded && !w.mu.stranded {
+		w.sentinel.Dismiss()
+	}
+	w.mu.stranded = stranded
 }
 
 // maybeDismissLocked disconnects the clients of a cluster that has closed, when it is time.

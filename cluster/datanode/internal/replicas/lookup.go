@@ -56,18 +56,24 @@ func (t *Table) EachOf(c *resp.Namespace, visit func(*partition.Replica)) {
 // LeaderOf returns a partition's leader. A replica on this node hears of a new leader first, so it
 // is asked first. Otherwise the announced leader counts.
 func (t *Table) LeaderOf(namespace string, number int, p *meta.PartitionView) meta.NodeID {
+	leader, _ := t.LeaderAndTerm(namespace, number, p)
+	return leader
+}
+
+// LeaderAndTerm is LeaderOf with the highest term that this node knows of.
+func (t *Table) LeaderAndTerm(namespace string, number int, p *meta.PartitionView) (meta.NodeID, uint64) {
 	if here := t.Lookup(namespace); here != nil && number < len(here.Replicas) {
 		if r := here.Replica(number); r != nil {
 			if l := r.Leadership(); l.Term >= p.Leader.Term {
-				return p.Placement.NodeOf(l.Leader)
+				return p.Placement.NodeOf(l.Leader), l.Term
 			}
 		} else if s, ok := t.StandIns.Load(p.Placement.Partition); ok {
 			if l := s.(*partition.StandIn).Leadership(); l.Leader != 0 && l.Term >= p.Leader.Term {
-				return p.Placement.NodeOf(l.Leader)
+				return p.Placement.NodeOf(l.Leader), l.Term
 			}
 		}
 	}
-	return p.Leader.Node
+	return p.Leader.Node, p.Leader.Term
 }
 
 // Held is a replica on this node.

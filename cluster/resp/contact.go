@@ -1,0 +1,158 @@
+package resp
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cluster/command"
+)
+
+// A node that has lost a partition's leader holds commands, because an election ends within seconds. When it takes
+// longer than Options.CutOffAfter, the node is cut off or the partition has no quorum. Waiting helps in neither case:
+//
+//   - Commands for the partition are refused at once, and those that wait for its changes get an error.
+//   - Clients that listen to its changes are disconnected, so that they can go to another node.
+//   - While that holds for all partitions of the namespace, no subscriber stays connected.
+
+// Contact knows the partitions whose leaders this node has lost. Any goroutine may call its exported methods.
+type Contact struct {
+	srv    *Server
+	since  map[partitionName]time.Time // when a leader was first missed; it belongs to Server.Run
+	losses atomic.Pointer[losses]      // nil if there are none
+	news   leaderNotifier              // under the zero name
+}
+
+// losses is an immutable list of the partitions that have been out of reach for Options.CutOffAfter.
+type losses struct {
+	partitions map[partitionName]bool
+	homes      map[string]loss // by namespace, with its databases
+}
+
+type loss struct {
+	whole bool // all partitions of database 0 are lost
+	fresh bool // a partition was lost at the last sample
+}
+
+// Contact returns the server's Contact.
+func (s *Server) Contact() *Contact { return &s.contact }
+
+// sample is called with each tick. While all is well, it looks once a second.
+func (c *Contact) sample(tick int64) {
+	s := c.srv
+	if s.opt.CutOffAfter == 0 || len(c.since) == 0 && tick%int64(time.Second/tickEvery) != 0 {
+		return
+	}
+	now, down, was := s.now(), s.channels.Unreachable(), c.since
+	found := &losses{map[partitionName]bool{}, map[string]loss{}}
+	c.since = map[partitionName]time.Time{}
+	for ns := range s.backend.Namespaces() {
+		if ns.Deleted || s.holds.Held(ns.Name) { // nobody leads during a growth's pause
+			continue
+		}
+		lost := 0
+		for number := range ns.Partitions {
+			if c.reaches(ns, number, down) {
+				continue
+			}
+			at := partitionName{ns.Name, number}
+			if c.since[at] = cmp.Or(was[at], now); now.Sub(c.since[at]) >= s.opt.CutOffAfter {
+				lost++
+				l := found.homes[ns.home()]
+				l.whole = l.whole || ns.Database == 0 && lost == ns.Partitions
+				l.fresh = l.fresh || !c.Lost(ns.Name, number)
+				found.partitions[at], found.homes[ns.home()] = true, l
+			}
+		}
+	}
+	homes := found.homes
+	if len(homes) == 0 {
+		found = nil
+	}
+	c.losses.Store(found)
+	for home, l := range homes {
+		if l.fresh {
+			s.opt.Logger.Warn("a leader is out of reach: its commands are refused at once", "namespace", home)
+			c.news.tell(partitionName{})
+		}
+	}
+}
+
+// nextLoss returns a channel that is closed when another partition is lost.
+func (c *Contact) nextLoss() <-chan struct{} { return c.news.after(partitionName{}) }
+
+// reaches reports whether this node knows a partition's leader, and has a line to it. Without a replica it hears of
+// no election unless etcd tells it. So it also needs lines to a majority.
+func (c *Contact) reaches(ns *Namespace, number int, down map[uint64]bool) bool {
+	backend := c.srv.backend
+	if leader, known := backend.Leader(ns, number); !known || down[leader.ID] {
+		return false
+	}
+	if exec := backend.Executor(ns, number); exec != nil {
+		return !exec.LacksQuorum() // etcd may name a leader that the replica doesn't hear
+	}
+	if len(down) == 0 {
+		return true
+	}
+	replicas := backend.Replicas(ns, number)
+	return len(replicas) < 2*len(slices.DeleteFunc(slices.Clone(replicas), func(n Node) bool { return down[n.ID] }))
+}
+
+// Lost reports whether a partition had been out of reach for long at the last sample.
+func (c *Contact) Lost(namespace string, number int) bool {
+	l := c.losses.Load()
+	return l != nil && l.partitions[partitionName{namespace, number}]
+}
+
+// stillLost is Lost, unless the partition has come back since the sample.
+func (c *Contact) stillLost(ns *Namespace, number int) bool {
+	return c.Lost(ns.Name, number) && !c.reaches(ns, number, c.srv.channels.Unreachable())
+}
+
+// Lacks returns a namespace of which this node has lost a leader, or "". It looks at the family of a namespace or
+// database, or at all if name is "".
+func (c *Contact) Lacks(name string) string {
+	if l := c.losses.Load(); l != nil {
+		for _, home := range slices.Sorted(maps.Keys(l.homes)) {
+			if name == "" || isOfFamily(name, home) {
+				return home
+			}
+		}
+	}
+	return ""
+}
+
+// Doubt returns the direct.Speaker.Doubt that follows from Lacks.
+func (c *Contact) Doubt(name string) string {
+	if home := c.Lacks(name); home != "" {
+		return "is cut off from a leader of namespace " + home
+	}
+	return ""
+}
+
+// strands reports whether a client listens for something that this node can't hear.
+func (c *Contact) strands(client *conn) bool {
+	all, changes := c.losses.Load(), client.copying.Load() || client.tracking.broadcasts()
+	if all == nil || !changes && !client.subs.any() {
+		return false
+	}
+	client.session.mu.Lock()
+	home := client.session.mu.home
+	client.session.mu.Unlock()
+	ns, ok := c.srv.backend.Namespace(home)
+	return ok && (all.homes[home].whole || all.homes[home].fresh && (changes || ns.Notify != 0))
+}
+
+// greetTool answers the HELLO of direct.HelloOption.
+func (c *Contact) greetTool(r *command.Reply, cluster, namespace string) {
+	if err := direct.CheckCluster(c.srv.opt.ClusterID, cluster); err != nil {
+		r.Error(direct.Elsewhere + err.Error())
+	} else if doubt := c.Doubt(namespace); doubt != "" {
+		r.Error(direct.Elsewhere + "the node " + doubt)
+	} else {
+		r.OK()
+	}
+}
