@@ -91,7 +91,7 @@ func (c *client) ask(ctx context.Context, n *meta.Node, path string, answer any)
 func (c *client) exchange(
 	ctx context.Context, within time.Duration, n *meta.Node, r nodeapi.Request,
 ) (*nodeapi.Answer, error) {
-	r.Address = nodeapi.Address(n)
+	r.Address, r.Node = nodeapi.Address(n), n.ID
 	return nodeapi.Client{HTTP: c.http, Timeout: within, Limit: maxAnswer}.Do(ctx, r)
 }
 

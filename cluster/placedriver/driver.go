@@ -87,9 +87,6 @@ type Driver struct {
 // UsualSampling is Options.SampleEvery of the programs.
 const UsualSampling = 10 * time.Second
 
-// farewell bounds the time for telling the metadata store that the driver ends.
-const farewell = 3 * time.Second
-
 // New returns a driver that does nothing until Run.
 func New(opts Options) *Driver {
 	opts.Grace = cmp.Or(opts.Grace, 16*time.Minute)
@@ -100,7 +97,7 @@ func New(opts Options) *Driver {
 	d := &Driver{opts: opts}
 	d.names = hostnames.New(d.hosts, nil)
 	d.openGate()
-	d.client = &client{http: direct.HTTP(2, d.opts.Dial)}
+	d.client = &client{http: direct.PinTo(opts.ClusterID).HTTP(2, d.opts.Dial)}
 	if opts.OperatorToken != "" {
 		d.client.http.Transport = bearer{d.client.http.Transport, opts.OperatorToken}
 	}
@@ -125,7 +122,7 @@ func (d *Driver) Run(ctx context.Context) error {
 		return errors.Join(err, d.opts.Listener.Close())
 	}
 	server := &http.Server{Handler: d.routes(), ReadHeaderTimeout: 10 * time.Second}
-	server.Handler = d.gate.Labeled(server.Handler)
+	server.Handler = d.gate.Labeled(d.recipient().HTTP(server.Handler))
 	group, ctx := errgroup.WithContext(ctx)
 	d.rules.WarnOfLoopback()
 	group.Go(func() error { return d.names.Run(ctx) })
@@ -137,15 +134,7 @@ func (d *Driver) Run(ctx context.Context) error {
 		}
 		return nil
 	})
-	group.Go(func() error {
-		d.serveTerms(ctx, candidacy)
-		bye, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewell)
-		defer cancel()
-		if err := candidacy.Close(bye); err != nil {
-			d.opts.Logger.Warn("another placement driver can take over only when this one's lease has ended", "err", err)
-		}
-		return server.Close()
-	})
+	group.Go(func() error { return errors.Join(d.campaign(ctx, candidacy), server.Close()) })
 	return group.Wait()
 }
 
@@ -158,42 +147,4 @@ func (d *Driver) hosts() (all []hostnames.Host) {
 		all = append(all, hostnames.Host{Name: other.BroadcastAddr, Live: true})
 	}
 	return all
-}
-
-// serveTerms leads whenever this driver is elected, until ctx ends.
-func (d *Driver) serveTerms(ctx context.Context, candidacy meta.Candidacy) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case office := <-candidacy.Elected():
-			d.lead(ctx, office)
-		}
-	}
-}
-
-// lead plans and carries out steps until the office or ctx ends.
-func (d *Driver) lead(ctx context.Context, office meta.Office) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	go func() {
-		select {
-		case <-office.Lost():
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	l, err := newLeader(ctx, d, office)
-	if err != nil {
-		d.opts.Logger.Error("this placement driver can't continue the work of its predecessor", "err", err)
-		<-ctx.Done()
-		return
-	}
-	d.leading.Store(l)
-	defer d.leading.Store(nil)
-	if d.opts.LearnerRole != "" {
-		l.runLearners()
-		return
-	}
-	l.run()
 }

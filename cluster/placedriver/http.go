@@ -37,7 +37,7 @@ func (d *Driver) routes() http.Handler {
 		"GET /cluster/raft/forcenew/{partition}": d.recovery,
 		"GET /cluster/node/safe-to-stop":         d.safeToStop,
 	} {
-		mux.HandleFunc(pattern, answered(answer))
+		mux.HandleFunc(pattern, d.surveyed(answer))
 	}
 	mux.Handle("GET /loglevel", loglevel.Handler(d.opts.LogLevel, d.opts.Logger))
 	mux.Handle("POST /loglevel/set", loglevel.Handler(d.opts.LogLevel, d.opts.Logger))
@@ -81,7 +81,7 @@ func (d *Driver) byLeader(mine bool, change func(*leader, *http.Request) (any, e
 			return d.otherDrivers(r)
 		}
 		l := d.leading.Load()
-		if l == nil {
+		if l == nil || d.opts.Drivers.View().Frozen { // without etcd its office ends in a moment
 			return nil, d.notLeader()
 		}
 		answer, err := change(l, r)

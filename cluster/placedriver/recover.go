@@ -314,14 +314,3 @@ func (l *remains) order(survivor meta.NodeID, now time.Time) func(*meta.Placemen
 		return nil
 	}
 }
-
-// recoverable reports whether the partition has no leader, and too few live nodes for one.
-func (s *situation) recoverable(id meta.PartitionID) bool {
-	p, live := s.view.Partition(id), 0
-	for _, node := range p.Placement.Nodes {
-		if n := s.view.Nodes[node]; n != nil && n.Live {
-			live++
-		}
-	}
-	return s.groups[id] == nil && live > 0 && live <= len(p.Placement.Nodes)/2
-}

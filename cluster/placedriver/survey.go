@@ -36,7 +36,8 @@ type survey struct {
 	silent map[meta.NodeID]error       // live nodes that didn't answer
 	sizes  map[meta.NodeID]*nodeSizes
 	// unfinished has the reports of silent nodes that still gave one, as when their disk hangs; else nil.
-	unfinished map[meta.NodeID]*health.Report
+	unfinished  map[meta.NodeID]*health.Report
+	testimonies map[meta.PartitionID]*testimony
 	soundness
 }
 
@@ -192,6 +193,7 @@ func (s *surveyor) makeLocked(ctx context.Context) *survey {
 		})
 	}
 	_ = asking.Wait() // no question returns an error
+	now.testimonies = s.askVoters(ctx, now)
 	for id, g := range now.groups {
 		g.steady(before.groups[id])
 		now.mark(g, &now.view.Partition(id).Placement)

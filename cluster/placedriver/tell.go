@@ -29,7 +29,7 @@ func (l *leader) tellNodes() {
 	var last *survey
 	quiet := map[meta.NodeID]bool{} // nodes that know that nothing is left to tell
 	for wait.For(l.ctx, l.opts.Interval/2) == nil {
-		if s := l.survey.last.Load(); s != last && !s.at.IsZero() && s.view.Revision != 0 {
+		if s := l.survey.last.Load(); s != last && !s.at.IsZero() && s.view.Revision != 0 && !l.shouldYield(s) {
 			last = s
 			l.tell(l.judge(l.situation(s), ""), quiet)
 		}

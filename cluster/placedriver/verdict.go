@@ -174,11 +174,14 @@ func (v *verdict) explain(c *health.Cluster) {
 			c.Suspended = f.Text
 			continue
 		}
-		v.explained[f.Partition] = f
 		if f.Fault != placement.NoFault {
-			c.Flaws = append(c.Flaws, health.Flaw{Code: faultCodes[f.Fault], Partition: f.Partition.String(),
-				Reason: f.Text, Stuck: f.Stuck, Recoverable: v.recoverable(f.Partition)})
+			flaw := v.testimonies[f.Partition].correct(health.Flaw{
+				Code: faultCodes[f.Fault], Partition: f.Partition.String(), Reason: f.Text, Stuck: f.Stuck,
+				Recoverable: v.recoverable(f.Partition),
+			})
+			c.Flaws, f.Text = append(c.Flaws, flaw), flaw.Reason
 		}
+		v.explained[f.Partition] = f
 	}
 	for id, g := range v.groups {
 		if p := v.view.Partition(id); p != nil && g.newer(&p.Placement) {

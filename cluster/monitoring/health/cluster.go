@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -46,13 +47,15 @@ type Cluster struct {
 
 // Flaw is a partition that isn't as wanted, in the words of the planner.
 type Flaw struct {
-	Code      Code // NoQuorum, UnderReplicated, Misplaced, PoorSpread, StepStuck or StaleMetadata
+	Code      Code // NoQuorum, UnderReplicated, Misplaced, PoorSpread, StepStuck, StaleMetadata or NotChecked
 	Partition string
 	Reason    string
 	// Stuck means that it stays like this until somebody acts.
 	Stuck bool
 	// Recoverable means that the partition can be made to go on with one replica.
 	Recoverable bool
+	// Objection says why the nodes that count as down may work, or is empty. Nobody must give their data up then.
+	Objection string
 }
 
 // WaitingGrowth is the first obstacle of a namespace that is ordered to grow.
@@ -64,6 +67,9 @@ func (w *Watch) JudgeCluster(c *Cluster) *Report {
 	p := &Picture{Now: c.Now, Nodes: c.Nodes, Unserved: c.Unserved}
 	var found []Finding
 	for _, f := range c.Flaws {
+		if c.EtcdAway != "" {
+			f.Objection = cmp.Or(f.Objection, "this placement driver can't reach etcd, so it may be cut off itself")
+		}
 		found = append(found, f.finding())
 	}
 	for _, g := range c.Growths {
@@ -113,6 +119,8 @@ func (f *Flaw) finding() Finding {
 	case f.Code == StepStuck:
 		one.Action = "placedriver ctl steps list shows what it waits for; " +
 			"to give it up: placedriver ctl steps cancel " + f.Partition
+	case f.Stuck && f.Objection != "":
+		one.Action = "repair the connections to etcd and between the nodes first: " + f.Objection
 	case f.Stuck && f.Recoverable:
 		one.Action = "start the nodes that are down. If their data is lost for good: " +
 			"placedriver ctl partition recover " + f.Partition

@@ -4,8 +4,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 )
@@ -46,6 +44,6 @@ func changeOf(item *feed.Item, m *event.Mutation) change {
 func (c *Console) feedOf(v *visit, nodes []string, partition uint32, from feed.From) feed.Config {
 	return feed.Config{
 		Nodes: nodes, Namespace: v.ns.Name, Partition: partition, From: from, Stale: true, GiveUp: askWithin,
-		Dial: []grpc.DialOption{c.opts.Dial.Option()},
+		Dial: c.dialOptions(),
 	}
 }

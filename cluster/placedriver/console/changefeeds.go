@@ -95,7 +95,7 @@ func (c *Console) listFeeds(ctx context.Context, v *visit, namespaces []string) 
 	if err != nil {
 		return nil, err
 	}
-	service, err := admin.Dial(nodes, c.opts.Dial.Option())
+	service, err := admin.Dial(nodes, c.dialOptions()...)
 	if err != nil {
 		return nil, err
 	}

@@ -58,7 +58,9 @@ func (c *Console) conflicts(v *visit) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	cluster := client.New(client.Options{Nodes: nodes, Dial: c.opts.Dial, AskWithin: askWithin, Patience: time.Second})
+	cluster := client.New(client.Options{
+		Nodes: nodes, GRPC: c.dialOptions(), AskWithin: askWithin, Patience: time.Second,
+	})
 	defer cluster.Close()
 	p := &conflictsPage{
 		List: shell.Command("zankv-repair", "conflicts", "list", "--nodes", nodes[0], "--namespace", v.ns.Name),

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/canvass"
 	"github.com/zankv/zankv/cdc/base/direct"
 )
 
@@ -109,6 +110,8 @@ func (c *Console) examine(ctx context.Context) ([]Problem, error) {
 	if far, ok := doctor.(FarDoctor); ok {
 		doctor = far.WithPeers(ctx, c.opts.DialPeer)
 	}
+	ctx = canvass.WithNotes(ctx, func(string) {}) // the verdict names the sick nodes
+	canvass.Belong(ctx, nodes, c.opts.ClusterID)
 	problems, err := doctor.Problems(c.callContext(ctx, nil), nodes, c.opts.Dial)
 	return problems, errors.Join(err, ctx.Err())
 }

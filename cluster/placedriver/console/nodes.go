@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/zankv/zankv/cdc/base/direct"
@@ -45,6 +46,11 @@ func grpcAddresses(view *meta.View) (all []string, err error) {
 		return nil, errors.New("no data node is running")
 	}
 	return all, nil
+}
+
+// dialOptions returns the options for gRPC connections to the own cluster.
+func (c *Console) dialOptions() []grpc.DialOption {
+	return []grpc.DialOption{c.opts.Dial.Option(), direct.PinTo(c.opts.ClusterID)}
 }
 
 // askAll sends a GET to all live nodes, with the login of a visit if v isn't nil. It calls take with one
@@ -99,7 +105,7 @@ func (c *Console) unled(v *visit, what string) []string {
 func ask[T any](ctx context.Context, web *http.Client, v *visit, n *meta.Node, target string,
 	parse func(io.Reader) (T, error),
 ) (answer T, err error) {
-	req := nodeapi.Request{Address: nodeapi.Address(n), Target: target}
+	req := nodeapi.Request{Address: nodeapi.Address(n), Node: n.ID, Target: target}
 	if user, password, ok := v.login(); ok {
 		req.Login = url.UserPassword(user, password)
 	}

@@ -66,13 +66,13 @@ func (p *peers) readKey(cluster, namespace string, key []byte) *comparepb.State 
 	if p.mu.clients[cluster] == nil {
 		p.mu.clients[cluster] = client.New(client.Options{
 			Nodes: client.Split(nodes), Dial: p.dial, AskWithin: peerWithin, Patience: time.Second,
-			GRPC: []grpc.DialOption{direct.WithoutSecrets()},
+			GRPC: []grpc.DialOption{direct.WithoutSecrets(), direct.PinTo(cluster)},
 		})
 	}
 	c := p.mu.clients[cluster]
 	p.mu.Unlock()
 	top, err := c.Topology(p.ctx, namespace)
-	if err != nil || top.Cluster != cluster || len(top.Partitions) == 0 {
+	if err != nil || len(top.Partitions) == 0 {
 		return nil
 	}
 	cut := store.Partitioning{Hash: top.Hash, Partitions: uint32(len(top.Partitions))}
