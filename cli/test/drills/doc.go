@@ -32,6 +32,8 @@
 //     obstacle. It causes no full sync unless the operator allows one, and no tool takes it for a rebuilding.
 //  11. Whatever a client could read in the primary before failback is still there, was replaced by a client, has
 //     expired as that cluster's clients were told, or is in an undo file.
+//  12. While lines of one node are cut, in one direction or both, clients, links and changefeeds go on. Two clusters
+//     that swap their addresses take nothing that is meant for the other, and the links go on afterwards.
 //
 //zankv:test system alone norace
 package drills

@@ -286,7 +286,7 @@ func (d *drill) replace(partitions int) {
 	if d.kafka != nil && partitions != d.standby.Partitions {
 		d.kafka.topics[d.standby.ID] += "2"
 	} else if d.kafka != nil {
-		d.kafka.deleteLogs(d.standby.ID, d.databases)
+		d.kafka.deleteLogs(d.standby.ID, d.databases, partitions)
 	}
 	d.growths.rebuilt = true
 	d.unsent, d.standby = nil, d.build(d.standby.ID, partitions)

@@ -157,7 +157,7 @@ func (d *drill) growWithoutLogTopics() {
 	d.settleLinks()
 	d.unlink(d.primary)
 	d.work(20)
-	d.kafka.deleteLogs(d.primary.ID, d.databases)
+	d.kafka.deleteLogs(d.primary.ID, d.databases, d.primary.Partitions)
 	d.primary.AllowFullSync = true
 	d.primary.Grow(d.T, 2*d.primary.Partitions)
 	d.link(d.primary)

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -126,13 +127,20 @@ func (b *bridge) awaitPartitions(broker net.Conn, topic string, least int) {
 	}
 }
 
-// deleteLogs deletes the topics with the changes of a cluster that is rebuilt.
-func (b *bridge) deleteLogs(cluster string, databases int) {
+// deleteLogs deletes the topics with the changes of a cluster that is rebuilt. If the cluster has died right
+// after a growth, its other topics lack partitions, and the syncer asks the operator to add them.
+func (b *bridge) deleteLogs(cluster string, databases, partitions int) {
 	broker := sure(net.Dial("tcp", b.broker))(b.d)
 	defer broker.Close()
 	for db := range databases {
 		topic := b.topics[cluster] + ".log." + database.Name("default", db)
 		b.ask(broker, &kmsg.DeleteTopicsRequest{TopicNames: []string{topic}, TimeoutMillis: 60000})
 		b.awaitPartitions(broker, topic, 0)
+		topic = strings.Replace(topic, ".log.", ".state.", 1)
+		if known, _ := b.partitions(broker, topic); known > 0 && known < partitions {
+			more := []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: int32(partitions)}}
+			b.ask(broker, &kmsg.CreatePartitionsRequest{Topics: more, TimeoutMillis: 60000})
+			b.awaitPartitions(broker, topic, partitions)
+		}
 	}
 }

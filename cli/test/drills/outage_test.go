@@ -84,6 +84,11 @@ func (d *drill) stray(old *cluster) bool {
 	pass(20 * time.Millisecond)
 	n := d.counter()
 	value, err := old.clients[n.db].Incr(d.ctx, n.key).Result()
+	// A node that has lacked its quorum for long holds no command. The first one after the election counts.
+	for began := time.Now(); strings.Contains(fmt.Sprint(err), "has no leader") && time.Since(began) < standStill; {
+		pass(5 * time.Millisecond)
+		value, err = old.clients[n.db].Incr(d.ctx, n.key).Result()
+	}
 	if d.refused(err) {
 		return false
 	}

@@ -95,6 +95,7 @@ func (d *drill) atRandom() {
 		d.link(d.standby)
 	}
 	d.work(80)
+	d.breakLines()
 	procedures := 5
 	if d.mesh || d.large != nil || d.failback {
 		procedures = 3

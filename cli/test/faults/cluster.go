@@ -33,9 +33,10 @@ const clusterID = "sim"
 
 // Options describes a cluster. A zero value means the default in parentheses.
 type Options struct {
-	Nodes      int // (3)
-	Partitions int // (1)
-	Replicas   int // (3, or Nodes if that is less)
+	ID         string // (sim)
+	Nodes      int    // (3)
+	Partitions int    // (1)
+	Replicas   int    // (3, or Nodes if that is less)
 	// Tags holds the tags of the first nodes.
 	Tags []map[string]string
 	// Rocks selects RocksDB in place of the engine in memory.
@@ -69,6 +70,9 @@ type Cluster struct {
 	keys    atomic.Pointer[secure.Keys]
 	opts    Options
 	dir     string
+	ports   int // added to the ports of its processes
+	beside  int // the number of clusters that Beside has started
+	drivers []*Driver
 	journal *journal
 	log     *slog.Logger
 }
@@ -77,23 +81,34 @@ type Cluster struct {
 // Run prints the logs of all processes.
 func Run(t *testing.T, o Options, scene func(c *Cluster)) {
 	t.Helper()
-	testkit.Bubble(t, func(t *testing.T) { scene(start(t, o)) })
+	testkit.Bubble(t, func(t *testing.T) {
+		c := &Cluster{T: t, Network: memnet.New(), dir: scratch(t), journal: newJournal(t)}
+		// The clock stops when the test ends, and some goroutines of libraries end only after a pause.
+		t.Cleanup(func() { time.Sleep(2 * time.Minute) })
+		scene(c.start(o))
+	})
 }
 
-func start(t *testing.T, o Options) *Cluster {
+// Beside starts another cluster on the network of the one that Run has started. o needs an ID.
+func (c *Cluster) Beside(o Options) *Cluster {
+	c.beside++
+	other := &Cluster{T: c.T, Network: c.Network, dir: scratch(c.T), journal: c.journal, ports: 1000 * c.beside}
+	return other.start(o)
+}
+
+func (c *Cluster) start(o Options) *Cluster {
 	o.Nodes, o.Partitions = cmp.Or(o.Nodes, 3), cmp.Or(o.Partitions, 1)
 	o.Replicas = cmp.Or(o.Replicas, min(3, o.Nodes))
-	c := &Cluster{T: t, Network: memnet.New(), opts: o, dir: scratch(t), journal: newJournal(t)}
-	// The clock stops when the test ends, and some goroutines of libraries end only after a pause.
-	t.Cleanup(func() { time.Sleep(2 * time.Minute) })
+	o.ID = cmp.Or(o.ID, clusterID)
+	c.opts = o
 	c.log, c.Host = c.journal.logger("TEST"), c.Network.Host()
 	c.Web = direct.HTTP(2, c.dial)
 	if o.ClientKeys != nil {
 		c.UseTLS(o.ClientKeys())
 	}
 	c.Etcd = newEtcd(c)
-	c.Driver, c.Sinks = &Driver{c: c}, newSinks(c)
-	t.Cleanup(c.end)
+	c.Driver, c.Sinks = c.newDriver(c.Network.Host()), newSinks(c)
+	c.T.Cleanup(c.end)
 	for i := range o.Nodes {
 		var tags map[string]string
 		if i < len(o.Tags) {
@@ -155,7 +170,9 @@ func (c *Cluster) createNamespace() {
 // end kills all processes and waits for them.
 func (c *Cluster) end() {
 	c.journal.end()
-	c.Driver.Kill()
+	for _, d := range c.drivers {
+		d.Kill()
+	}
 	for _, n := range c.Nodes {
 		n.end()
 	}

@@ -16,7 +16,8 @@
 //
 // The tests of this package are of two kinds. A scene injects one fault, and asserts that nothing
 // acknowledged is lost and that the health checks show the fault while it lasts. The seeded run
-// combines random faults.
+// combines random faults. After the repair it breaks lines, one fault at a time, and demands that
+// clients, a link and a changefeed make progress meanwhile.
 //
 // Limits of the simulation:
 //

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"testing/synctest"
 
+	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 	"github.com/zankv/zankv/cli/internal/cdc/doctor"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/placedriver"
@@ -16,11 +17,26 @@ const driverPort = 18001
 // Driver is the machine of the placement driver.
 type Driver struct {
 	c       *Cluster
+	machine *memnet.Host
+	port    int
 	process *process // the latest one; nil before the first start
 }
 
+func (c *Cluster) newDriver(machine *memnet.Host) *Driver {
+	d := &Driver{c: c, machine: machine, port: driverPort + c.ports + len(c.drivers)}
+	c.drivers = append(c.drivers, d)
+	return d
+}
+
+// AddDriver starts another driver, on a node's machine.
+func (c *Cluster) AddDriver(on *Node) *Driver {
+	d := c.newDriver(on.machine)
+	d.Start()
+	return d
+}
+
 // HTTPAddress returns the address of the HTTP API.
-func (d *Driver) HTTPAddress() string { return address(driverPort) }
+func (d *Driver) HTTPAddress() string { return address(d.port) }
 
 // Running reports whether the driver's process runs.
 func (d *Driver) Running() bool { return d.process.running() }
@@ -28,11 +44,11 @@ func (d *Driver) Running() bool { return d.process.running() }
 // Start starts the driver. After a kill, it is elected when the old lease has ended.
 func (d *Driver) Start() {
 	d.c.Logf("start the driver")
-	p := d.c.newProcess("driver")
+	p := d.c.newProcess("driver", d.machine)
 	d.process = p
 	opts := placedriver.Options{
-		ClusterID: clusterID, Meta: p.etcd, Drivers: p.etcd.Drivers(), Listener: p.listen(driverPort), Logger: p.log,
-		Self:   meta.Driver{ID: d.HTTPAddress(), BroadcastAddr: "127.0.0.1", HTTPPort: driverPort, Version: "test"},
+		ClusterID: d.c.opts.ID, Meta: p.etcd, Drivers: p.etcd.Drivers(), Listener: p.listen(d.port), Logger: p.log,
+		Self:   meta.Driver{ID: d.HTTPAddress(), BroadcastAddr: "127.0.0.1", HTTPPort: d.port, Version: "test"},
 		Window: placedriver.Window{From: 0, To: 23}, Dial: p.dial, Doctor: doctor.ForConsole{},
 	}
 	if tune := d.c.opts.Driver; tune != nil {

@@ -81,6 +81,11 @@ func (c *EtcdClient) reach() (*memmeta.Store, error) {
 func (c *EtcdClient) followLocked() {
 	store, seen := c.etcd.mu.store, c.View().Revision
 	if c.feeds.followLocked(); !c.reachesLocked() {
+		if c.shown != nil {
+			frozen := *c.drivers.View()
+			c.shown, frozen.Frozen, frozen.Revision = nil, true, frozen.Revision+1
+			c.drivers.Publish(&frozen)
+		}
 		return
 	}
 	if seen > 0 && c.uid != c.etcd.mu.uid {

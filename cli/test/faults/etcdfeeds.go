@@ -13,8 +13,8 @@ type feedRegistry struct {
 	client *EtcdClient
 
 	// Etcd.mu guards the fields below.
-	followed *changefeed.View // the store's view that FeedPublisher shows
-	process  string           // the name in its claims; "" while it has none
+	followed *changefeed.View   // the store's view that FeedPublisher shows
+	claims   []changefeed.Claim // under its lease, also those for syncers
 }
 
 func (r *feedRegistry) followLocked() {
@@ -32,10 +32,10 @@ func (r *feedRegistry) followLocked() {
 
 // expireLocked ends the claims of the process.
 func (r *feedRegistry) expireLocked() {
-	if r.process != "" {
-		r.client.etcd.mu.store.ExpireClaims(r.process)
-		r.process = ""
+	for _, c := range r.claims {
+		_ = c.Release(context.Background()) // it may have ended
 	}
+	r.claims = nil
 }
 
 // do makes one request.
@@ -79,8 +79,10 @@ func (r *feedRegistry) Claim(ctx context.Context, id string, partition uint32, p
 ) (c changefeed.Claim, err error) {
 	r.client.etcd.change(func() {
 		if err = meta.ErrUnavailable; r.client.reachesLocked() {
-			r.process = process
 			c, err = r.client.etcd.mu.store.Changefeeds().Claim(ctx, id, partition, process)
+		}
+		if err == nil {
+			r.claims = append(r.claims, c)
 		}
 	})
 	return c, err

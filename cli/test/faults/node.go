@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 	"github.com/zankv/zankv/cli/test/testnode"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/meta"
@@ -38,6 +39,7 @@ type Node struct {
 	Disk *Disk
 
 	c         *Cluster
+	machine   *memnet.Host
 	firstPort int
 	dir       string
 	id        atomic.Uint64
@@ -54,7 +56,8 @@ type Node struct {
 func (c *Cluster) Add(tags map[string]string) *Node {
 	c.T.Helper()
 	number := len(c.Nodes) + 1
-	n := &Node{Name: "n" + strconv.Itoa(number), Tags: tags, Disk: &Disk{}, c: c, firstPort: 10000 + 10*number}
+	n := &Node{Name: "n" + strconv.Itoa(number), Tags: tags, Disk: &Disk{}, c: c, machine: c.Network.Host()}
+	n.firstPort = 10000 + c.ports + 10*number
 	n.Disk.node, n.dir = n, filepath.Join(c.dir, n.Name)
 	c.Nodes = append(c.Nodes, n)
 	n.Start()
@@ -103,7 +106,7 @@ func (n *Node) TryStart() error {
 	}
 	n.reportExit()
 	n.c.Logf("start %s", n)
-	p := n.c.newProcess(n.Name)
+	p := n.c.newProcess(n.Name, n.machine)
 	n.process, n.processes, n.exitSeen = p, append(n.processes, p), false
 	n.Isolate(n.isolated)
 	disk := n.Disk.mount(p)
@@ -119,13 +122,13 @@ func (n *Node) TryStart() error {
 
 func (n *Node) options(p *process, disk *mount) datanode.Options {
 	listen := func(port int) net.Listener { return p.listen(n.firstPort + port) }
-	opts := testnode.Options(clusterID, n.dir, p.etcd, datanode.Listeners{
+	opts := testnode.Options(n.c.opts.ID, n.dir, p.etcd, datanode.Listeners{
 		Redis: listen(redisPort), HTTP: listen(httpPort), GRPC: listen(grpcPort), Raft: listen(raftPort),
 		Namespace: map[string]net.Listener{Namespace: listen(namespacePort)},
 		Cluster:   map[string]net.Listener{Namespace: listen(clusterPort)},
 	})
 	opts.Tags, opts.Logger, opts.Dial, opts.Changefeeds = n.Tags, p.log, p.dial, n.c.Sinks.options(p)
-	opts.OpenEngine, opts.EngineName = n.noting(disk.openEngine), "test"
+	opts.OpenEngine, opts.EngineName, opts.Drivers = n.noting(disk.openEngine), "test", p.etcd.Drivers()
 	opts.LogFS, opts.LogSegmentBytes, opts.ProbeDisk = logFS{wal.OS, disk}, 64<<10, true
 	opts.Clock = func() time.Time { return time.Now().Add(n.ClockOffset()) }
 	opts.HandOver, opts.LeaderReturn = 15*time.Second, 10*time.Second // as in the default configuration

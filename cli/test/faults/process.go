@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 )
 
@@ -26,8 +27,11 @@ type process struct {
 	err       error         // why it ended; read it after done
 }
 
-func (c *Cluster) newProcess(name string) *process {
-	p := &process{host: c.Network.Host(), etcd: c.Etcd.Connect(), done: make(chan struct{})}
+func (c *Cluster) newProcess(name string, machine *memnet.Host) *process {
+	if c.opts.ID != clusterID {
+		name = c.opts.ID + "/" + name
+	}
+	p := &process{host: machine.Process(), etcd: c.Etcd.Connect(), done: make(chan struct{})}
 	p.log = slog.New(whileAlive{c.journal.logger(name).Handler(), p})
 	return p
 }
@@ -86,7 +90,7 @@ func (p *process) dial(ctx context.Context, address string) (net.Conn, error) {
 	if p.killed.Load() {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ENETDOWN}
 	}
-	return p.host.Dial(ctx, address)
+	return direct.TCP(direct.WithNetwork(ctx, p.host.Dial), address) // with its timeout
 }
 
 func address(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }

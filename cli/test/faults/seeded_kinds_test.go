@@ -14,6 +14,8 @@ var stormKinds = []stormKind{
 	{begin: (*storm).stop},
 	{begin: (*storm).killAll},
 	{begin: (*storm).isolate},
+	{begin: (*storm).breakLines},
+	{begin: (*storm).breakLines},
 	{begin: (*storm).killDriver},
 	{begin: (*storm).drain},
 	{begin: (*storm).drain},
@@ -58,7 +60,7 @@ func (s *storm) down(r *rand.Rand, n *Node) bool {
 // can tell it that its own is the wrong one.
 func (s *storm) witnessed(n *Node) bool {
 	others := slices.DeleteFunc(s.Running(), func(other *Node) bool { return other.isolated })
-	return !n.isolated && (len(others) == len(s.Nodes)-1 || len(others) >= 2 && !s.busy["etcd"])
+	return !n.isolated && !s.busy[stormLines] && (len(others) == len(s.Nodes)-1 || len(others) >= 2 && !s.busy["etcd"])
 }
 
 func (s *storm) kill(r *rand.Rand) string {

@@ -144,6 +144,7 @@ func (s *storm) run(c *Cluster) {
 	s.checkWanted()
 	w.Check()
 	s.checkCanaries()
+	s.demandProgress()
 }
 
 // repaired returns nil if the groups and the signs show a healthy cluster.

@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/datanode"
+	"github.com/zankv/zankv/replay"
 )
 
 // sinkScheme is the scheme of the sinks that the nodes know.
@@ -63,7 +64,8 @@ func (s *Sinks) options(p *process) datanode.Changefeeds {
 			sinkScheme: func(*changefeed.Spec) (changefeed.Sink, error) { return sink{s, p}, nil },
 		},
 		Checks: map[string]func(context.Context, *changefeed.Spec) error{
-			sinkScheme: func(context.Context, *changefeed.Spec) error { return nil },
+			sinkScheme:    func(context.Context, *changefeed.Spec) error { return nil },
+			replay.Scheme: func(_ context.Context, spec *changefeed.Spec) error { return replay.Check(spec) },
 		},
 	}
 }

@@ -161,9 +161,12 @@ func (c *Cluster) Freeze() (thaw func()) {
 }
 
 // Client returns a new client of the first node for a database of Namespace. It never repeats a command.
-func (c *Cluster) Client(database int) *redis.Client {
+func (c *Cluster) Client(database int) *redis.Client { return c.ClientOf(0, database) }
+
+// ClientOf is Client for any node.
+func (c *Cluster) ClientOf(node, database int) *redis.Client {
 	o := &redis.Options{
-		Addr: c.nodes[0].bound, DB: database, Protocol: 2, ReadTimeout: testkit.Patience, MaxRetries: -1,
+		Addr: c.nodes[node].bound, DB: database, Protocol: 2, ReadTimeout: testkit.Patience, MaxRetries: -1,
 		ConnMaxIdleTime: time.Minute, // without a socket, the pool can't see that the node has closed a connection
 	}
 	if dial := c.nodes[0].neighbour().dialer(); dial != nil {
@@ -181,6 +184,14 @@ func (c *Cluster) Shared() string { return c.nodes[0].shared }
 func (c *Cluster) Bound() (all []string) {
 	for _, n := range c.nodes {
 		all = append(all, n.bound)
+	}
+	return all
+}
+
+// Hosts returns each node's host. It needs Host.
+func (c *Cluster) Hosts() (all []*memnet.Host) {
+	for _, n := range c.nodes {
+		all = append(all, n.host)
 	}
 	return all
 }
