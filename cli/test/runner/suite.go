@@ -20,7 +20,7 @@ var parts = map[string][]string{
 	},
 	"e2e":     {"cli/test/e2e"},
 	"crashes": {"cli/test/bound", "cli/test/mainjob", "cli/test/processes", "cli/test/robustness"},
-	"faults":  {"cli/test/drills", "cli/test/faults", "cli/test/shapes"},
+	"faults":  {"cli/test/addresses", "cli/test/drills", "cli/test/faults", "cli/test/shapes"},
 	"formats": {"cli/test/matrix", "cli/test/released"},
 	"install": {"cli/test/bench", "cli/test/console", "cli/test/install", "cli/test/manual"},
 }
