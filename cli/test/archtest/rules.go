@@ -125,7 +125,10 @@ var (
 
 // pure are packages whose results depend only on their arguments: no disk, network, randomness or
 // clock. They may get times and durations as arguments. Their tests are free to use all of these.
-var pure = []string{"cluster/command", "cluster/meta/placement", "cluster/store", "cdc/event", "cdc/base/database", "cluster/monitoring/health", "cluster/auth/acl", "conflict", "backupfmt"}
+var pure = []string{
+	"cluster/command", "cluster/meta/placement", "cluster/store", "cdc/event", "cdc/base/database",
+	"cluster/monitoring/health", "cluster/monitoring/slowness", "cluster/auth/acl", "conflict", "backupfmt",
+}
 
 // exempt are the packages below those that aren't pure: a script has a time limit, and the cache maps memory.
 var exempt = []string{"cluster/command/script", "cluster/store/rowcache"}
