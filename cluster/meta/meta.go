@@ -145,6 +145,9 @@ type Namespace struct {
 	// SentinelPeers are the HTTP addresses of nodes in the namespace's other clusters, separated by commas.
 	// With them, the cluster follows the primary (see package primary).
 	SentinelPeers string `json:"SentinelPeers,omitempty"`
+	// LeaderDCs are the data centres in which the leaders should be, separated by commas; "" means any. Earlier
+	// releases keep and ignore it.
+	LeaderDCs string `json:"LeaderDCs,omitempty"`
 	// RetainSeconds and RetainBytes set how long, and how much per partition, the log is kept for
 	// consumers that haven't registered a position. 0 leaves it to the node.
 	RetainSeconds int64 `json:"RetainSeconds,omitempty"`
@@ -218,7 +221,7 @@ func (n *Namespace) Validate() error {
 		return fmt.Errorf("meta: namespace %s: deletions are remembered for %d s: want %d to %d, or 0 for the nodes' setting",
 			n.Name, n.TombstoneSeconds, minTombstoneSeconds, maxTombstoneSeconds)
 	}
-	return cmp.Or(n.validateExpiration(), n.validatePeers())
+	return cmp.Or(n.validateExpiration(), n.validatePeers(), n.validateLeaderDCs())
 }
 
 // ValidateNamespaceName returns an error if s can't be a namespace's name.

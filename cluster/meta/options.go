@@ -73,6 +73,8 @@ var Options = []Option{
 	{Name: "sentinel_peers", Flag: "sentinel-peers", field: func(ns *Namespace) any { return &ns.SentinelPeers },
 		Usage: "`HOST:HTTP[,…]` of nodes in the namespace's other clusters: Sentinel then names the open cluster, " +
 			"a closed one answers READONLY, and an old primary closes itself"},
+	{Name: "leader_dcs", Flag: "leader-dcs", field: func(ns *Namespace) any { return &ns.LeaderDCs },
+		Usage: "data centres in which the leaders should be, as in the nodes' tag dc_info: `DC[,…]`; empty for any"},
 	{Name: "tags", Flag: "tags",
 		Usage: "tags that a data node must have to hold replicas: `NAME[=VALUE],…`", field: func(ns *Namespace) any { return &ns.Tags }},
 	{Name: "retain_seconds", Aliases: []string{"retention"}, Flag: "retain-seconds",
