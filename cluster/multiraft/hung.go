@@ -44,6 +44,7 @@ type disks struct {
 	strained atomic.Bool
 	writing  atomic.Uint64 // number of the write that the loop waits for, or 0
 	bytes    atomic.Int64  // of its entries
+	times    writeTimes
 
 	// mu is taken last. Deliver writes, so that the news also reach a loop that waits for the log.
 	mu struct {

@@ -2,6 +2,7 @@ package multiraft
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/zankv/zankv/wal"
 )
@@ -29,11 +30,12 @@ func (n *Node) write(updates []wal.Update) error {
 	n.writes++
 	n.disks.beginWrite(n.writes, updates)
 	defer n.disks.writing.Store(0)
-	done := make(chan error, 1)
+	done, began := make(chan error, 1), time.Now()
 	go func() { done <- n.opts.Log.Append(updates) }()
 	for seen, ticks := 0, 0; ; {
 		select {
 		case err := <-done:
+			n.disks.times.add(time.Since(began), n.disks.bytes.Load())
 			return err
 		case <-n.acked:
 			seen = n.commitBeside(seen)

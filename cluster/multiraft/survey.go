@@ -34,6 +34,8 @@ type FollowerState struct {
 	Node    transport.NodeID // 0 if metadata doesn't name the replica
 	// Match is the index up to which the replica's log is known to equal the leader's.
 	Match uint64
+	// CaughtUp says that it has enough entries for HandOver.
+	CaughtUp bool
 	// Heard is the send time of the newest heartbeat that the replica answered in this term, zero
 	// if there is none.
 	Heard time.Time
@@ -81,6 +83,7 @@ func (g *Group) state() GroupState {
 			return
 		}
 		f := FollowerState{Replica: id, Node: g.cfg.Nodes[id], Match: p.Match}
+		f.CaughtUp = !lacksState(&p) && p.Match >= g.changes.commits[1]
 		if sent := g.lease.acks[id]; sent > 0 {
 			f.Heard = g.node.clock.timeOf(sent)
 		}

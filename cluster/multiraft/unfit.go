@@ -26,6 +26,9 @@ type Unfit uint8
 const (
 	UnfitClock Unfit = 1 // the wall clock differs from those of the other nodes
 	UnfitDisk  Unfit = 2 // the disk hangs or is too slow
+	// UnfitSlow means that the node works, but much more slowly than the others. The caller hands its leaderships
+	// over, because it can answer the writes in flight first.
+	UnfitSlow Unfit = 4
 )
 
 const (
@@ -48,7 +51,10 @@ func (u Unfit) String() string {
 	if u&UnfitDisk != 0 {
 		names = append(names, "disk")
 	}
-	if u&^(UnfitClock|UnfitDisk) != 0 {
+	if u&UnfitSlow != 0 {
+		names = append(names, "slow")
+	}
+	if u&^(UnfitClock|UnfitDisk|UnfitSlow) != 0 {
 		names = append(names, "other")
 	}
 	return strings.Join(names, ", ")
@@ -126,7 +132,7 @@ func (g *Group) maybeResign() bool {
 
 // resign hands some leaderships over if this node is unfit. The caller holds n.groups.
 func (n *Node) resign() {
-	if n.Unfit() == 0 {
+	if n.Unfit()&^UnfitSlow == 0 {
 		return
 	}
 	begun := 0
