@@ -278,18 +278,19 @@ func TestConnectionsEnd(t *testing.T) {
 func TestClassify(t *testing.T) {
 	sent := func(kind problem.Kind) error { return problem.New(kind, "x").GRPCStatus().Err() }
 	down, old := status.Error(codes.Unavailable, "x"), status.Error(codes.Unimplemented, "x")
+	at := func(err error) *NodeError { return &NodeError{Address: "a", Err: err} }
 	for want, errs := range map[Class][]error{
 		Final: {
 			nil, errors.New("the caller's own"), old, status.Error(codes.InvalidArgument, "x"),
-			sent(problem.Unknown), sent(problem.Gap), sent(problem.Refused), Unanswered{{"a", old}},
+			sent(problem.Unknown), sent(problem.Gap), sent(problem.Refused), Unanswered{at(old)},
 		},
 		Temporary: {
-			down, &NodeError{"a", down}, ErrNoLeader,
+			down, at(down), ErrNoLeader,
 			sent(problem.Elsewhere), sent(problem.Waits), sent(problem.Overload), sent(problem.Outcome),
 		},
 		Unclear: {
 			status.Error(codes.DeadlineExceeded, "x"), status.Error(codes.Internal, "x"),
-			Unanswered{{"a", down}}, Unanswered{{"a", sent(problem.Unknown)}, {"b", down}},
+			Unanswered{at(down)}, Unanswered{at(sent(problem.Unknown)), at(down)},
 		},
 	} {
 		for i, err := range errs {

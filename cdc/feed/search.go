@@ -33,7 +33,8 @@ type search struct {
 
 	queue   []string // replicas still to be tried in this round
 	current string
-	unled   []string  // replicas that have refused in this round for lack of a leader
+	unled   []string  // replicas that have refused in this round with errUnled
+	served  bool      // a replica has delivered something in this round
 	round   []error   // the errors of this round
 	since   time.Time // time of the first failure since the last success
 	rounds  int       // complete rounds since the last success
@@ -44,7 +45,7 @@ func (s *search) name() string { return fmt.Sprintf("%s-%d", s.namespace, s.part
 
 // succeeded resets the record of failures, because a replica has delivered something.
 func (s *search) succeeded() {
-	s.unled = nil
+	s.served = true
 	if !s.since.IsZero() {
 		s.queue, s.round, s.since, s.rounds, s.refused = nil, nil, time.Time{}, 0, 0
 	}
@@ -64,7 +65,7 @@ func (s *search) next(order func() ([]string, error)) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		s.queue, s.unled = queue, nil
+		s.queue, s.unled, s.served = queue, nil, false
 	}
 	s.current, s.queue = s.queue[0], s.queue[1:]
 	return s.current, nil

@@ -55,6 +55,14 @@ type LedSource interface {
 	Led() bool
 }
 
+// SlowSource is a Source that can tell whether other replicas would serve a reader much sooner.
+type SlowSource interface{ Slow() bool }
+
+func slow(src Source) bool {
+	with, ok := src.(SlowSource)
+	return ok && with.Slow()
+}
+
 // led reports whether the replica's applied entries are all that exist, except for those in flight.
 func led(src Source) bool {
 	with, ok := src.(LedSource)

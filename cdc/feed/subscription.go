@@ -75,6 +75,9 @@ func (s *subscription) serve(ctx context.Context) error {
 				return err
 			}
 		}
+		if slow(s.src) && checkLed(ctx, s.src) != nil {
+			return errUnled
+		}
 		if st.Applied.Index, err = s.wait(ctx, c); err != nil {
 			return err
 		}

@@ -17,6 +17,7 @@
 //	disk       free space, and a disk that hangs
 //	auth       access rules and users
 //	lifecycle  opening, rebuilding and deleting replicas
+//	fitness    which nodes are best placed to lead
 //	handover   planned changes of leaders
 //	feeds      the change stream and changefeeds
 //	georep     replication with other clusters

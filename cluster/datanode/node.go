@@ -17,6 +17,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/feedcache"
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
+	"github.com/zankv/zankv/cluster/datanode/internal/fitness"
 	"github.com/zankv/zankv/cluster/datanode/internal/frontend"
 	"github.com/zankv/zankv/cluster/datanode/internal/georep"
 	"github.com/zankv/zankv/cluster/datanode/internal/growth"
@@ -59,6 +60,7 @@ type Node struct {
 	rejoin     *lifecycle.Rejoin
 	space      *disk.Space
 	latency    *disk.Latency
+	fitness    *fitness.Meter
 	clocks     *monitor.Clocks
 	feeds      *feeds.Service
 	roles      *georep.Roles

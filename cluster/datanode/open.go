@@ -21,6 +21,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/feedcache"
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
+	"github.com/zankv/zankv/cluster/datanode/internal/fitness"
 	"github.com/zankv/zankv/cluster/datanode/internal/frontend"
 	"github.com/zankv/zankv/cluster/datanode/internal/georep"
 	"github.com/zankv/zankv/cluster/datanode/internal/growth"
@@ -119,6 +120,10 @@ func (n *Node) openRaft() (err error) {
 		ID: n.id, DataDir: o.DataDir, Meta: n.known, Table: n.table, Log: n.log, Raft: n.raft, Space: n.space,
 		Logger: o.Logger, ProbeDisk: o.ProbeDisk, LogFS: o.LogFS,
 	})
+	n.fitness = fitness.New(fitness.Options{
+		ID: n.id, Meta: n.known, Table: n.table, Raft: n.raft, Transport: n.transport, Latency: n.latency,
+		Logger: o.Logger,
+	})
 	n.clocks = monitor.NewClocks(monitor.ClockOptions{
 		ID: n.id, Meta: n.known, Table: n.table, Raft: n.raft, Transport: n.transport, Now: o.clock(), Logger: o.Logger,
 	})
@@ -137,7 +142,7 @@ func (n *Node) openStreams() (err error) {
 		Meta: n.known, Table: n.table, Space: n.space, Latency: n.latency, Guard: o.Guard, Dial: o.dialOptions(),
 		Changefeeds: o.Changefeeds, MemoryBytes: o.Memory.Changefeeds, Logger: o.Logger,
 		Sessions: n.auth.Sessions(), IsOperator: n.auth.IsOperator,
-		MayUse: n.auth.MayUse, Holder: n.auth.Holder,
+		MayUse: n.auth.MayUse, Holder: n.auth.Holder, Fitness: n.fitness,
 		CutOff: func(namespace string, number uint32) bool { return n.front.Contact().Lost(namespace, int(number)) },
 	})
 	if err != nil {
@@ -179,6 +184,7 @@ func (n *Node) openFrontEnd() (err error) {
 	n.primary = primary.New(primary.Options{
 		ID: n.id, ClusterID: o.ClusterID, Meta: n.known, Table: n.table, Roles: n.roles, Logger: o.Logger,
 		Nodes: n.peers, Peers: direct.HTTP(1, n.gate.DialAny(nil)), Ports: o.Listeners.Sentinel, Now: o.clock(),
+		Slow: n.fitness.Slow,
 	})
 	n.backend = &frontend.Backend{
 		ID: n.id, Meta: n.known, Table: n.table, Latency: n.latency, Transport: n.transport, Stats: &n.stats,
@@ -195,8 +201,8 @@ func (n *Node) openFrontEnd() (err error) {
 		Guard: n.auth.Rules, Throttle: n.auth.Rules.Throttle, Audit: n.audit,
 		ChangeUsers: n.users.Change, UsersRefusal: n.users.Refusal,
 		OpenDatabase: n.databases.Create, Unused: n.databases.NewUnused(), Standby: n.primary.Standby,
-		LacksQuorum: n.primary.LacksQuorum,
-		Feed:        n.feeds, Source: n.feeds.Copies, ResetStats: n.stats.Reset, Glance: n.stats.Glance,
+		LacksQuorum: n.primary.LacksQuorum, SlowNode: n.fitness.Slow,
+		Feed: n.feeds, Source: n.feeds.Copies, ResetStats: n.stats.Reset, Glance: n.stats.Glance,
 	})
 	if err != nil {
 		return fmt.Errorf("redis front end: %w", err)
@@ -212,7 +218,7 @@ func (n *Node) openReplicas() (err error) {
 		ID: n.id, ClusterID: o.ClusterID, DataDir: o.DataDir, Meta: n.known, Table: n.table, Log: n.log, Raft: n.raft,
 		Transport: n.transport, Space: n.space, Front: n.front, Auth: n.auth, Databases: n.databases,
 		Clock: n.clocks.Wall, Now: o.clock(), Limits: &o.Limits, Scrub: o.Scrub, Peers: n.peers,
-		Logger: o.Logger, LogLevel: o.LogLevel,
+		Logger: o.Logger, LogLevel: o.LogLevel, Fitness: n.fitness,
 	})
 	n.keeper, err = lifecycle.Open(lifecycle.Options{
 		ID: n.id, DataDir: o.DataDir, LogOnly: o.SyncRole != nil, Meta: n.known, Table: n.table, Log: n.log,
@@ -233,7 +239,7 @@ func (n *Node) openReplicas() (err error) {
 	n.reclaimer = &disk.Reclaimer{Table: n.table, Space: n.space, RangeDeleted: n.admin.Optimizer.RangeDeleted}
 	n.logKeeper = &disk.LogKeeper{Table: n.table, Log: n.log, Space: n.space, Repairs: n.keeper.Rebuilds}
 	n.handover = &handover.Mover{
-		ID: n.id, Meta: n.known, Table: n.table, Raft: n.raft, Logger: o.Logger,
+		ID: n.id, Meta: n.known, Table: n.table, Raft: n.raft, Fitness: n.fitness, Logger: o.Logger,
 		Differs: n.admin.Scrubs.Scrubber.Differs, HandOver: o.HandOver, LeaderReturn: o.LeaderReturn,
 	}
 	return nil
@@ -245,7 +251,7 @@ func (n *Node) wireMonitor(started time.Time) {
 	n.health = monitor.NewHealth(monitor.HealthOptions{
 		Self: n.self, Meta: n.known, Table: n.table, Log: n.log, Raft: n.raft, Space: n.space, Latency: n.latency,
 		Front: n.front, Gate: n.gate, Keeper: n.keeper, Scrubs: n.admin.Scrubs, Clocks: n.clocks, Feeds: n.knownFeeds,
-		EngineReads: o.engineReads, Auth: n.auth,
+		EngineReads: o.engineReads, Auth: n.auth, Fitness: n.fitness,
 	})
 	n.stats = monitor.Stats{
 		Self: n.self, ClusterID: o.ClusterID, Started: started, Now: o.clock(), Meta: n.known, Table: n.table,
@@ -253,6 +259,6 @@ func (n *Node) wireMonitor(started time.Time) {
 		Feeds: n.feeds, Clusters: n.clusters, Surveys: n.admin.Surveys, Health: n.health, Auth: n.auth,
 		Guard: o.Guard, Memory: o.Memory, EngineName: o.EngineName, EngineMemory: o.EngineMemory,
 		EngineReads: o.engineReads,
-		Parts:       metric.Collectors{n.admin.Scrubs.Collect, n.clusters.Collect, n.feeds.Collect},
+		Parts:       metric.Collectors{n.admin.Scrubs.Collect, n.clusters.Collect, n.feeds.Collect, n.fitness.Collect},
 	}
 }

@@ -57,6 +57,7 @@ func (n *Node) raftAddress(id transport.NodeID) (string, bool) {
 type handler struct{ n *Node }
 
 func (h handler) Deliver(from transport.NodeID, msgs []transport.Message) {
+	h.n.fitness.Receive(from, msgs)
 	h.n.clocks.Receive(from, msgs)
 	h.n.raft.Deliver(from, msgs)
 }

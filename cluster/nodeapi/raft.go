@@ -56,6 +56,8 @@ type Follower struct {
 	Next   uint64 `json:"next"`
 	State  string `json:"state"`
 	Unfit  bool   `json:"unfit,omitempty"` // it refuses to lead
+	// Outranked says that it would pass a leadership on, because another voter is placed better.
+	Outranked bool `json:"outranked,omitempty"`
 }
 
 // KnownMetadata is a node's copy of a partition's metadata. A placement driver compares the store's

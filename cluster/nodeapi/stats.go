@@ -26,6 +26,8 @@ type Stats struct {
 	Stats   Sections `json:"stats"`
 	UpTime  int64    `json:"up_time"` // seconds
 	Version string   `json:"version"`
+	// RoundTrips are those to the nodes that share partitions with this one, and answer.
+	RoundTrips map[meta.NodeID]float64 `json:"round_trip_seconds,omitempty"`
 }
 
 // Disk describes the file system of the data directory, in bytes.

@@ -378,7 +378,7 @@ func (p *nodeStream) overdue(now, waiting time.Time) (late []*flight) {
 	for id, fl := range p.mu.flights {
 		if !fl.outrun && p.replaced(fl.lane.ns, fl.lane.partition) {
 			fl.outrun = true
-			if limit := now.Add(formerLeader); fl.until.IsZero() || fl.until.After(limit) {
+			if limit := now.Add(p.patienceAsFormer()); fl.until.IsZero() || fl.until.After(limit) {
 				fl.until = limit
 			}
 		}

@@ -25,3 +25,12 @@ func (l *lane) patience(timeout time.Duration) time.Duration {
 	}
 	return time.Duration(timeouts+arguments/argumentsPerTimeout) * timeout
 }
+
+// patienceAsFormer returns how long a write waits for the node after another has begun to lead. A slow node hands its
+// partitions over because its answers take longer than formerLeader.
+func (p *nodeStream) patienceAsFormer() time.Duration {
+	if o := &p.f.srv.opt; o.SlowNode != nil && o.SlowNode(p.node.ID) {
+		return o.ForwardTimeout
+	}
+	return formerLeader
+}

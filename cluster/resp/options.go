@@ -98,6 +98,8 @@ type Options struct {
 	// CutOffAfter is how long a partition's leader must be out of reach until nothing waits for it (contact.go).
 	// 0 means for ever.
 	CutOffAfter time.Duration
+	// SlowNode reports whether a node is known to answer, but slowly. It may be nil.
+	SlowNode func(node uint64) bool
 	// ClusterID is the id of the node's cluster.
 	ClusterID string
 	// ForwardTimeout is how long the node waits for the answer to a forwarded command (10 seconds, or twice

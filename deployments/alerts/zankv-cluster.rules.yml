@@ -349,6 +349,24 @@ groups:
           summary: "The disk of node {{ $labels.node }} stalls again and again"
           action: "The node avoids leading. Compare zankv_wal_sync_seconds of the nodes, and give data_dir a faster disk or one of its own."
 
+      - alert: ZanKVNodeSlow
+        expr: max by (node, cause) (zankv_node_lag_seconds) > 0 and on (node) zankv_health_finding{code="node-slow"} > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The {{ $labels.cause }} of node {{ $labels.node }} is slow: {{ $value | humanizeDuration }}, against {{ with printf `zankv_node_lag_usual_seconds{node=%q}` $labels.node | query }}{{ . | first | value | humanizeDuration }}{{ end }} on the other nodes"
+          action: "The others lead meanwhile, and only this node's own clients wait. placedriver ctl health says what to check."
+
+      - alert: ZanKVLineCut
+        expr: max by (node) (zankv_health_finding{code="line-cut"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.node }} answers only some of the other nodes"
+          action: "A node that reaches both ends leads meanwhile, so don't stop one. placedriver ctl health names the line."
+
       - alert: ZanKVRetentionCut
         expr: max by (node) (zankv_health_finding{code="retention-cut"}) > 0
         labels:

@@ -22,7 +22,7 @@ func (m *Manager) plan(ctx context.Context) {
 		for n := range m.partitionsOf(ctx, f.Spec.Namespace) {
 			key := slotKey{id, n}
 			if s := m.slots[key]; s != nil && s.taken {
-				if s.stop.update(f); m.o.cutOff(&f.Spec, n) && m.planned.After(s.kept) {
+				if s.stop.update(f); m.o.unfit(&f.Spec, n) && m.planned.After(s.kept) {
 					s.stop.halt(stopShutdown)
 				}
 				continue
@@ -47,8 +47,8 @@ func (o *Options) mine(spec *changefeed.Spec) bool {
 	return runner == o.Runner && (o.Takes == nil || o.Takes(spec))
 }
 
-func (o *Options) cutOff(spec *changefeed.Spec, partition uint32) bool {
-	return o.CutOff != nil && o.CutOff(spec.Namespace, partition)
+func (o *Options) unfit(spec *changefeed.Spec, partition uint32) bool {
+	return o.Unfit != nil && o.Unfit(spec.Namespace, partition)
 }
 
 // runs reports whether a partition should run, owner or not.
@@ -74,9 +74,9 @@ const (
 	stepsAll = 2 * time.Second
 	// again is how long a process leaves a partition to others after a failed or finished claim.
 	again = time.Second
-	// A process that is cut off from a partition gives it up, and leaves it to others for cutOffDelay. If none takes
-	// it, the partition has no quorum. The process then runs it for cutOffKept, so that the changefeed shows the cause.
-	cutOffDelay, cutOffKept = 3 * time.Second, 30 * time.Second
+	// A process that is unfit for a partition gives it up, and leaves it to others for unfitDelay. If none takes
+	// it, the partition has no quorum. The process then runs it for unfitKept, so that the changefeed shows the cause.
+	unfitDelay, unfitKept = 3 * time.Second, 30 * time.Second
 )
 
 // schedule adds a slot for each wanted partition and deletes slots that are neither wanted nor
@@ -98,8 +98,8 @@ func (m *Manager) schedule(wanted map[slotKey]*changefeed.Feed) {
 		}
 		delay := m.o.Source.Preference(f.Spec.Namespace, key.partition) + rand.N(lot) + time.Duration(ahead)*step
 		m.slots[key] = &slot{due: now.Add(delay)}
-		if m.o.cutOff(&f.Spec, key.partition) {
-			m.slots[key] = &slot{due: now.Add(delay + cutOffDelay), kept: now.Add(cutOffKept)}
+		if m.o.unfit(&f.Spec, key.partition) {
+			m.slots[key] = &slot{due: now.Add(delay + unfitDelay), kept: now.Add(unfitKept)}
 		}
 		ahead++
 	}

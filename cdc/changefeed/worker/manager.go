@@ -43,7 +43,7 @@ type slot struct {
 	due   time.Time
 	taken bool    // claiming has begun; the slot stays until the claim is over
 	stop  *halter // stops the partition once it is taken
-	// kept is the time until which the partition stays here although the process is cut off.
+	// kept is the time until which the partition stays here although the process is unfit.
 	kept time.Time
 }
 
@@ -143,7 +143,7 @@ const planEvery = 50 * time.Millisecond
 // next starts the claims that are due and returns the time until it has to run again.
 func (m *Manager) next(ctx context.Context) time.Duration {
 	d := m.startDue(ctx)
-	if m.o.CutOff != nil && len(m.slots) > 0 {
+	if m.o.Unfit != nil && len(m.slots) > 0 {
 		d = min(d, again)
 	}
 	if m.stale {

@@ -35,9 +35,9 @@ type Options struct {
 	// Takes selects among these; nil takes all. It must always answer the same for the same
 	// definition.
 	Takes func(*changefeed.Spec) bool
-	// CutOff reports whether this process has lost a partition's leader. Others may have it, so they go first. It
-	// may be nil.
-	CutOff func(namespace string, partition uint32) bool
+	// Unfit reports whether this process is slow, or has lost a partition's leader. Other processes go first then.
+	// It may be nil.
+	Unfit func(namespace string, partition uint32) bool
 	// Budget is shared by all writers; nil is 256 MiB.
 	Budget *changefeed.Budget
 	// Logger logs claims, failures and lost places; nil discards the messages.

@@ -66,7 +66,7 @@ func TestVerdict(t *testing.T) {
 func TestNodeWithoutTheRouteIsOfAnotherRelease(t *testing.T) {
 	old := httptest.NewServer(http.NewServeMux())
 	defer old.Close()
-	s := &Scrubber{client: old.Client()}
+	s := &Scrubber{opts: Options{Peers: old.Client()}}
 	s.opts.Address = func(meta.NodeID) string { return old.Listener.Addr().String() }
 	if err := s.post(t.Context(), 2, "default-0", &request{}, new(answer)); !errors.Is(err, errRelease) {
 		t.Errorf("got %v, want %v", err, errRelease)

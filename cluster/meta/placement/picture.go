@@ -82,7 +82,7 @@ type Partition struct {
 	Lost []meta.NodeID
 	// Left are the lost voters that have left the group. Its quorum doesn't count them.
 	Left []meta.NodeID
-	// Unfit are the nodes that refuse to lead, because their clock or their disk is faulty.
+	// Unfit are the nodes that avoid leading: they are faulty or slow, or another voter is placed better.
 	Unfit []meta.NodeID
 	// Leader is the node that leads the group, or 0.
 	Leader meta.NodeID

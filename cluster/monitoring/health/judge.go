@@ -51,6 +51,8 @@ func conditions(p *Picture) (all []Finding) {
 	all = append(all, imports(p)...)
 	all = append(all, p.Disk.conditions(p)...)
 	all = append(all, p.Pace.conditions(p)...)
+	all = append(all, slowNode(p)...)
+	all = append(all, cutLines(p)...)
 	all = append(all, retentionCut(p)...)
 	all = append(all, logDamage(p)...)
 	all = append(all, clientMemory(p)...)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/catchup"
 	"github.com/zankv/zankv/cdc/base/secure"
+	"github.com/zankv/zankv/cluster/monitoring/slowness"
 )
 
 // Picture is a node's view of itself and its cluster at one moment. Unknown values are zero.
@@ -41,6 +42,8 @@ type Picture struct {
 	Etcd            Etcd
 	Clock           Clock
 	Pace            Pace
+	Lag             slowness.Lag
+	Cut             []uint64 // nodes that others reach, but this one doesn't
 	// LogCutTo is the log's cap if a lack of space has cost it entries lately, or else 0.
 	LogCutTo uint64
 	// LogDamaged names the last file of the log in which damage was found, at LogDamagedAt.

@@ -11,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/auth"
 	"github.com/zankv/zankv/cluster/datanode/internal/databases"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
+	"github.com/zankv/zankv/cluster/datanode/internal/fitness"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/datanode/optimize"
@@ -36,6 +37,7 @@ type Options struct {
 	Raft      *multiraft.Node
 	Transport *transport.Transport
 	Space     *disk.Space
+	Fitness   *fitness.Meter
 	Front     *resp.Server
 	Clock     *wallclock.Guard
 	Now       func() time.Time // the wall clock

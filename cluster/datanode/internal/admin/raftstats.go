@@ -23,11 +23,15 @@ func (a raftGroups) raftStats(only string, leadersOnly bool) []nodeapi.RaftGroup
 			continue
 		}
 		nodes, conf := r.Members(), status.Conf()
+		p := a.o.Meta.View().Partition(replicas.PartitionID(r.Name()))
+		outranked := func(id uint64) bool {
+			return p != nil && a.o.Fitness.Outranked(&p.Placement, meta.NodeID(nodes[id]))
+		}
 		all = append(all, nodeapi.RaftGroup{
 			Partition: r.Name(), GroupID: r.Namespace.Meta.GroupID(int(r.Partition())),
 			Leader:  meta.NodeID(nodes[status.Lead]),
 			Members: raftMembers(conf.Voters, nodes), Learners: raftMembers(conf.Learners, nodes),
-			Conf: (*nodeapi.RaftConf)(&conf), Stat: statOf(&status),
+			Conf: (*nodeapi.RaftConf)(&conf), Stat: statOf(&status, outranked),
 			Known: a.o.Meta.KnownOf(r.Namespace.Config.Name, int(r.Partition())), Indexes: r.IndexDigest(),
 			KeepsStart: r.Growth().KeepsStart(),
 		})
@@ -42,7 +46,7 @@ func raftMembers(ids []uint64, nodes map[uint64]transport.NodeID) (all []nodeapi
 	return all
 }
 
-func statOf(s *multiraft.Status) nodeapi.RaftStat {
+func statOf(s *multiraft.Status, outranked func(replica uint64) bool) nodeapi.RaftStat {
 	stat := nodeapi.RaftStat{
 		ID: s.ID, Term: s.Term, Vote: s.Vote, Commit: s.Commit, Lead: s.Lead, RaftState: s.RaftState.String(),
 		Applied: s.Applied, Transfer: s.LeadTransferee, Progress: map[uint64]nodeapi.Follower{},
@@ -50,6 +54,7 @@ func statOf(s *multiraft.Status) nodeapi.RaftStat {
 	for id, p := range s.Progress {
 		stat.Progress[id] = nodeapi.Follower{
 			Match: p.Match, Next: p.Next, State: p.State.String(), Active: p.RecentActive, Unfit: s.Unfit[id],
+			Outranked: outranked(id),
 		}
 	}
 	return stat

@@ -62,10 +62,15 @@ func (lt *Latency) Probe(ctx context.Context) error {
 			quiet = 0
 		} else if quiet == quietTicks {
 			quiet = 0
+			began := time.Now()
 			lt.probe.do(write)
+			lt.probed.Store(int64(time.Since(began)))
 		}
 	}
 }
+
+// TakeProbe returns the time that the last probe took, or 0 if none has ended since its last call.
+func (lt *Latency) TakeProbe() time.Duration { return time.Duration(lt.probed.Swap(0)) }
 
 // HungLong reports whether the disk has hung for so long that nothing which reads it should be waited
 // for.

@@ -162,9 +162,10 @@ type LatencyOptions struct {
 
 // Latency is the state of the data folder's disk, as it decides who leads and serves.
 type Latency struct {
-	o     LatencyOptions
-	last  atomic.Pointer[health.Pace] // nil while the disk is well
-	probe calls
+	o      LatencyOptions
+	last   atomic.Pointer[health.Pace] // nil while the disk is well
+	probe  calls
+	probed atomic.Int64 // the time that the last probe took, until TakeProbe
 }
 
 // NewLatency returns a Latency that takes the disk for healthy until Run finds otherwise.

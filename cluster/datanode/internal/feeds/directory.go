@@ -102,6 +102,9 @@ func (s source) Led() bool {
 	return l.Leader != 0 && (l.Leading || !s.Group().Starved()) && !s.feeds.o.Latency.Hung()
 }
 
+// Slow implements feed.SlowSource. As long as the replica leads, no other has the events sooner.
+func (s source) Slow() bool { return s.feeds.o.Fitness.State().Slow && !s.Leading() }
+
 // State implements feed.Source.
 func (s source) State() (feed.State, error) {
 	state, ok := s.Replica.State()

@@ -12,6 +12,7 @@ import (
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cdc/message"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
+	"github.com/zankv/zankv/cluster/datanode/internal/fitness"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/memory"
@@ -51,7 +52,8 @@ type Options struct {
 	Meta      meta.Watcher
 	Changefeeds
 	MemoryBytes int64 // for all changefeeds that this node runs
-	// CutOff is worker.Options.CutOff.
+	Fitness     *fitness.Meter
+	// CutOff reports whether the node has lost a partition's leader.
 	CutOff func(namespace string, partition uint32) bool
 	// Sessions is the Registry as processes outside the cluster see it.
 	Sessions changefeed.Registry
@@ -138,7 +140,10 @@ func (sv *Service) openChangefeeds() error {
 	sv.budget = changefeed.NewBudget(o.MemoryBytes)
 	sv.Manager, err = worker.New(worker.Options{
 		Registry: o.Registry, Source: sv.Source, Sinks: o.Sinks, OpenArchive: o.OpenArchive, Process: address,
-		Budget: sv.budget, CutOff: o.CutOff, Logger: o.Logger,
+		Budget: sv.budget, Logger: o.Logger,
+		Unfit: func(namespace string, number uint32) bool {
+			return o.Fitness.State().Slow || o.CutOff(namespace, number)
+		},
 	})
 	return err
 }

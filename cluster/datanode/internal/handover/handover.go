@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cluster/datanode/internal/fitness"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -30,11 +31,12 @@ type Leadership struct {
 
 // Mover moves one node's leaderships.
 type Mover struct {
-	ID     meta.NodeID
-	Table  *replicas.Table
-	Raft   *multiraft.Node
-	Logger *slog.Logger
-	Meta   meta.Watcher
+	ID      meta.NodeID
+	Table   *replicas.Table
+	Raft    *multiraft.Node
+	Fitness *fitness.Meter
+	Logger  *slog.Logger
+	Meta    meta.Watcher
 	// Differs reports whether the replicas of a partition are known to differ.
 	Differs func(partition string) bool
 	// datanode.Options describes these.
@@ -77,6 +79,11 @@ func (h *Mover) hopeful(l *Leadership, id meta.NodeID) bool {
 	return id != h.ID && l.Placement.Has(id) && node != nil && (node.Live || view.Saved)
 }
 
+// compare returns a negative number if voter a is placed better than b.
+func (h *Mover) compare(l *Leadership, a, b meta.NodeID) int {
+	return h.Fitness.Handicap(l.Placement, a) - h.Fitness.Handicap(l.Placement, b)
+}
+
 // successors counts the leaderships that each node was given, so that they are spread. moved has the
 // partitions that were handed over. If one comes back, the other node is stopping as well, and the
 // partition stays here: two nodes could go on giving it to each other.
@@ -96,7 +103,7 @@ func (s *successors) choose(h *Mover, l *Leadership) (to meta.NodeID, hope bool)
 	}
 	for _, id := range l.Placement.Nodes {
 		hope = hope || h.hopeful(l, id)
-		if h.Ready(l, id) && (to == 0 || s.given[id] < s.given[to]) {
+		if h.Ready(l, id) && (to == 0 || cmp.Or(h.compare(l, id, to), s.given[id]-s.given[to]) < 0) {
 			to = id
 		}
 	}
@@ -161,7 +168,11 @@ func (h *Mover) handOver(ctx context.Context, led []Leadership, to *successors) 
 // Transfer makes another node lead a partition, and waits until it does. It returns false if that
 // doesn't happen within the time that raft allows.
 func (h *Mover) Transfer(ctx context.Context, l *Leadership, to meta.NodeID) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*h.Raft.ElectionTimeout())
+	return h.transferWithin(ctx, l, to, 2*h.Raft.ElectionTimeout())
+}
+
+func (h *Mover) transferWithin(ctx context.Context, l *Leadership, to meta.NodeID, limit time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	if err := l.replica.HandOver(ctx, l.Placement.RaftIDs[to]); err != nil {
 		h.Logger.Warn("a leadership wasn't handed over", "partition", l.replica.Name(), "to", to, "error", err)
@@ -216,7 +227,7 @@ func (r *returning) choose(h *Mover, led []Leadership, now time.Time) *Leadershi
 		if h.Differs(id.String()) { // the preferred leader may be the odd one
 			continue
 		}
-		if to := l.Placement.Nodes[0]; to == h.ID || !h.Ready(l, to) ||
+		if to := l.Placement.Nodes[0]; to == h.ID || !h.Ready(l, to) || h.compare(l, to, h.ID) > 0 ||
 			now.Sub(r.failed[id]) < returnAfterFailure*h.LeaderReturn {
 			continue
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/auth"
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/feedcache"
+	"github.com/zankv/zankv/cluster/datanode/internal/fitness"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
@@ -60,6 +61,7 @@ type HealthOptions struct {
 	Keeper  *lifecycle.Keeper
 	Scrubs  *admin.Scrubs
 	Clocks  *Clocks
+	Fitness *fitness.Meter
 	Feeds   *feedcache.Cache // may be nil
 
 	EngineReads func() engine.ReadStats
@@ -231,7 +233,7 @@ func (m *Health) ping(w http.ResponseWriter, _ *http.Request) {
 func (m *Health) Look(ctx context.Context) *health.Picture {
 	p := &health.Picture{
 		Node: uint64(m.o.Self.ID), Now: time.Now(), Election: m.o.Raft.ElectionTimeout(), Disk: m.o.Space.Disk(),
-		Etcd: *m.etcd.Load(),
+		Etcd: *m.etcd.Load(), Lag: m.o.Fitness.State().Lag, Cut: m.o.Fitness.State().Cut,
 	}
 	p.Pace, p.LogCutTo = m.o.Latency.Now(), m.o.Space.LogCutTo()
 	log := m.o.Log.Stats()
@@ -240,7 +242,11 @@ func (m *Health) Look(ctx context.Context) *health.Picture {
 	reads := m.o.EngineReads()
 	p.ReadsWaiting, p.ReadLatency = reads.Waiting, reads.Latency
 	p.Opening = m.o.Table.Opening()
-	surveying, cancel := context.WithTimeout(ctx, healthWait/2)
+	patience := healthWait / 2
+	if p.Pace.Hung == "" { // the loop answers between two writes, so a slow disk is no stall
+		patience += 2 * m.o.Fitness.State().Sync
+	}
+	surveying, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	groups, err := m.o.Raft.Survey(surveying)
 	p.Stalled = err != nil

@@ -116,7 +116,8 @@ func (st *Stats) stats(req *http.Request) nodeapi.Stats {
 	disk := st.Space.Disk()
 	return nodeapi.Stats{
 		Version: st.Self.Version, UpTime: int64(time.Since(st.Started).Seconds()),
-		Disk: nodeapi.Disk{Size: disk.Size, Free: disk.Free, Reclaimable: st.Space.Reclaimable()},
+		Disk:       nodeapi.Disk{Size: disk.Size, Free: disk.Free, Reclaimable: st.Space.Reclaimable()},
+		RoundTrips: st.Health.o.Fitness.State().RoundTripSeconds(),
 		Stats: nodeapi.Sections{
 			Partitions: parts, FrontEnd: st.Front.Stats(), Log: st.Log.Stats(), RowCache: st.Cache.Stats(),
 			CDC: st.Feeds.Stats(st.Auth.Readable(req)), Replay: st.Clusters.Stats(),

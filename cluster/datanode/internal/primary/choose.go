@@ -55,15 +55,16 @@ func portOf(node *meta.NodeView, port int) string {
 
 // chooseHere returns the master of an open cluster, or "" if no candidate is alive. It prefers the one that most
 // candidates name, then this node's last master, then the first partition's leader. With leaderFirst that comes
-// first.
+// first. A candidate that wants to be avoided counts only if all do.
 //
 // All nodes count the same answers, and break a tie in the same way. So they agree after a few probes, and
 // a node that returns or was frozen can't move the others.
 func chooseHere(all []candidate, last string, leader meta.NodeID, leaderFirst bool) string {
 	var alive, named []string
 	var leading string
+	choice := slices.ContainsFunc(all, func(c candidate) bool { return c.alive() && !c.answer.Avoid })
 	for _, c := range all {
-		if c.alive() {
+		if c.alive() && (!choice || !c.answer.Avoid || leaderFirst && c.id == leader) {
 			alive, named = append(alive, c.port), append(named, c.answer.Master)
 			if c.id == leader {
 				leading = c.port
