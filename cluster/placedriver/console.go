@@ -1,6 +1,7 @@
 package placedriver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,6 +44,7 @@ func (f forConsole) Cluster(ctx context.Context) (*console.Cluster, error) {
 		c.Nodes = append(c.Nodes, console.Node{
 			ID: n.ID, Address: n.Address, DC: n.DC, Rack: n.Rack, Version: n.Version, State: n.State,
 			Replicas: n.Replicas, Leaders: n.Leaders, Disk: n.Disk, Free: n.Free,
+			RoundTrips: cmp.Or(now.sizes[n.ID], new(nodeSizes)).roundTrips,
 		})
 	}
 	for i := range h.Partitions {

@@ -108,9 +108,14 @@ func (g *group) partition(p *meta.Placement) placement.Partition {
 		} else if g.near(raftID) {
 			part.CaughtUp = append(part.CaughtUp, id)
 		}
-		if g.progress[raftID].Unfit {
+		if g.avoids(raftID) {
 			part.Unfit = append(part.Unfit, id)
 		}
 	}
 	return part
+}
+
+// avoids reports whether a replica would refuse the leadership, or pass it on.
+func (g *group) avoids(raftID uint64) bool {
+	return g.progress[raftID].Unfit || g.progress[raftID].Outranked
 }

@@ -93,7 +93,7 @@ func next(s *placement.Step, p *meta.Placement, g *group) action {
 		}
 	}
 	switch {
-	case !p.Has(s.Leader), s.Kind == placement.HandOver && g.progress[p.RaftIDs[s.Leader]].Unfit:
+	case !p.Has(s.Leader), s.Kind == placement.HandOver && g.avoids(p.RaftIDs[s.Leader]):
 		return action{}
 	case p.Nodes[0] != s.Leader:
 		return action{kind: prefer, node: s.Leader}

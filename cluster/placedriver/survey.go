@@ -71,8 +71,9 @@ func describes(r *nodeapi.RaftGroup, v *meta.View, id meta.PartitionID) bool {
 type nodeSizes struct {
 	at          time.Time
 	disk, free  int64
-	reclaimable int64             // from the log
-	partitions  map[uint64]stored // those that it leads, by group id
+	reclaimable int64                   // from the log
+	partitions  map[uint64]stored       // those that it leads, by group id
+	roundTrips  map[meta.NodeID]float64 // in seconds
 }
 
 // stored describes the store of a partition's leader.
@@ -220,6 +221,7 @@ func (s *surveyor) sizes(ctx context.Context, n *meta.Node, before *nodeSizes, a
 	}
 	now := &nodeSizes{at: time.Now(), disk: int64(stats.Disk.Size), free: int64(stats.Disk.Free)}
 	now.reclaimable, now.partitions = int64(stats.Disk.Reclaimable), map[uint64]stored{}
+	now.roundTrips = stats.RoundTrips
 	for _, p := range stats.Stats.Partitions {
 		if id, err := meta.ParsePartitionID(p.Name); err == nil {
 			now.partitions[groupID(view, id)] = stored{int64(p.DiskBytes + p.MemtableBytes), p.SyncerWriteOnly}

@@ -1,6 +1,8 @@
 package console
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/zankv/zankv/cluster/meta"
@@ -22,8 +24,12 @@ type Node struct {
 	DC, Rack, Version string
 	State             string // ok, silent, away, draining or empty
 	Replicas, Leaders int
-	Disk, Free        int64 // bytes; 0 if they aren't known
+	Disk, Free        int64                   // bytes; 0 if they aren't known
+	RoundTrips        map[meta.NodeID]float64 // to other nodes, in seconds
 }
+
+// Farthest returns the longest of the RoundTrips. There must be one.
+func (n Node) Farthest() float64 { return slices.Max(slices.Collect(maps.Values(n.RoundTrips))) }
 
 // Used returns the bytes in use on the node's disk.
 func (n Node) Used() int64 { return n.Disk - n.Free }

@@ -56,6 +56,9 @@ async function refresh(main) {
       const answer = await fetch(location.pathname + location.search, { signal: AbortSignal.timeout(20000) });
       const fresh = new DOMParser().parseFromString(await answer.text(), "text/html").querySelector("main");
       element("stale").hidden = fresh !== null;
+      for (const { id } of main.querySelectorAll("details[id][open]")) {
+        fresh?.querySelector("#" + id)?.setAttribute("open", "");
+      }
       if (fresh && !getSelection()?.toString()) main.replaceChildren(...fresh.childNodes);
       showValues();
       if (answer.status === 401) return; // each further request would count as a wrong password
