@@ -1,5 +1,7 @@
 package faults
 
+import "time"
+
 // Block stops or restores the connections that the node's machine makes to another's. Those in the other direction
 // go on.
 func (n *Node) Block(to *Node, blocked bool) {
@@ -14,6 +16,17 @@ func (n *Node) CutOff(cut bool) {
 		if other != n {
 			n.Block(other, cut)
 			other.Block(n, cut)
+		}
+	}
+}
+
+// SetLines sets the round trip, and the share of lost packets, between the node's machine and those of the other nodes.
+func (n *Node) SetLines(roundTrip time.Duration, loss float64) {
+	n.c.Logf("the lines of %s take %v, and lose %g", n, roundTrip, loss)
+	for _, other := range n.c.Nodes {
+		if other != n {
+			n.c.Network.Delay(n.machine, other.machine, roundTrip/2)
+			n.c.Network.Lose(n.machine, other.machine, loss)
 		}
 	}
 }

@@ -39,6 +39,13 @@ func (s *storm) drawLineFault(r *rand.Rand) lineFault {
 		}
 		n.LeadTo(to)
 	}
+	slow := func(roundTrip time.Duration, loss float64) func(bool) {
+		return func(on bool) {
+			if a.SetLines(0, 0); on {
+				a.SetLines(roundTrip, loss)
+			}
+		}
+	}
 	one, both := []*Node{a}, []*Node{a, b}
 	f := stormPick(r, []lineFault{
 		{"cut the line between", func(on bool) { a.Block(b, on); b.Block(a, on) }, both, false},
@@ -47,6 +54,8 @@ func (s *storm) drawLineFault(r *rand.Rand) lineFault {
 		{"cut off", a.CutOff, one, false},
 		{"cut off, also from etcd,", func(on bool) { a.CutOff(on); a.LoseEtcd(on) }, one, false},
 		{"take etcd from", a.LoseEtcd, one, false},
+		{"delay the lines of", slow(stormTime(r, 20*time.Millisecond, time.Second), 0), one, false},
+		{"lose packets of", slow(0, 0.15), one, false},
 		{"swap the addresses of", func(on bool) { lead(a, b, on); lead(b, a, on) }, both, true},
 	})
 	f.what = fmt.Sprint(f.what, " ", f.sick)
@@ -109,7 +118,8 @@ func startReaders(c *Cluster, partitions int) *readers {
 	r.partitions = partitions
 	c.Must(c.Nodes[0].Changefeed("create", "progress"))
 	o := syncer.Options{
-		Target: []string{r.standby.GRPCAddress()}, Dial: []grpc.DialOption{c.dialOption()}, Logger: c.journal.logger("syncer"),
+		Target: []string{r.standby.GRPCAddress()}, Dial: []grpc.DialOption{c.dialOption()},
+		Logger: c.journal.logger("syncer"),
 	}
 	for _, n := range c.Nodes {
 		o.Source = append(o.Source, n.GRPCAddress())

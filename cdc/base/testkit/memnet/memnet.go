@@ -17,6 +17,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"strconv"
@@ -26,8 +27,9 @@ import (
 )
 
 const (
-	backlog       = 1024
-	firstFreePort = 40000
+	backlog        = 1024
+	firstFreePort  = 40000
+	retransmission = 200 * time.Millisecond // the least that Linux waits
 )
 
 // Network connects hosts. They share one range of ports, as processes on loopback do.
@@ -38,6 +40,8 @@ type Network struct {
 		conns     map[*conn]bool
 		cut       map[[2]site]bool
 		delay     map[[2]site]time.Duration
+		loss      map[[2]site]float64
+		random    *rand.Rand
 		blocked   map[[2]*Host]bool // by the machines that dial and listen
 		redirects map[int]int       // by port
 		isolated  map[*Host]bool
@@ -53,6 +57,7 @@ func New() *Network {
 	n.mu.listeners, n.mu.conns = map[int]*listener{}, map[*conn]bool{}
 	n.mu.cut, n.mu.delay, n.mu.isolated = map[[2]site]bool{}, map[[2]site]time.Duration{}, map[*Host]bool{}
 	n.mu.blocked, n.mu.redirects = map[[2]*Host]bool{}, map[int]int{}
+	n.mu.loss, n.mu.random = map[[2]site]float64{}, rand.New(rand.NewPCG(1, 1))
 	n.mu.lastPort = firstFreePort
 	return n
 }
@@ -107,10 +112,21 @@ func (n *Network) Delay(a, b *Host, oneWay time.Duration) {
 	n.mu.delay[[2]site{a.site, b.site}], n.mu.delay[[2]site{b.site, a.site}] = oneWay, oneWay
 }
 
+// Lose sets the share of writes between the sites of two hosts that must be sent again. They hold up later ones.
+func (n *Network) Lose(a, b *Host, share float64) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.mu.loss[[2]site{a.site, b.site}], n.mu.loss[[2]site{b.site, a.site}] = share, share
+}
+
 func (n *Network) delay(a, b *Host) time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.mu.delay[[2]site{a.site, b.site}]
+	line := [2]site{a.site, b.site}
+	if n.mu.random.Float64() < n.mu.loss[line] {
+		return n.mu.delay[line] + retransmission
+	}
+	return n.mu.delay[line]
 }
 
 // Cut stops or restores all traffic between the sites of two hosts.
