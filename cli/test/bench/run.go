@@ -76,7 +76,7 @@ func Run(ctx context.Context, o Options) (rep Report, err error) {
 	leaveOut("Valkey", o.Valkey == "", durableName, durableTypesName, farLinkName, growthName, headlineName)
 	leaveOut("Kvrocks", o.Kvrocks == "", largeName, largeMemoryName, sustainedName, coldName, headlineName)
 	leaveOut("root or /dev/net/tun", processes.CheckLine() != nil,
-		farSwitchName, farRepairName, farLinkName, farWaysName, farToolsName)
+		farSwitchName, farRepairName, farLinkName, farWaysName, farToolsName, sickName)
 	systems := systemsOf(sections)
 	for _, s := range systems {
 		if err := s.Check(); err != nil {

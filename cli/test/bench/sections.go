@@ -109,6 +109,7 @@ func allSections(o *Options) []Section {
 		farToolsSection(far, farBroker),
 		sentinelSection(o),
 		stopSection(o),
+		sickSection(far),
 		prefixSection(o),
 		indexSection(o),
 		agingSection(o, redis, one),

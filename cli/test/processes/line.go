@@ -201,6 +201,15 @@ func (e *LineEnd) Dial(ctx context.Context, network, addr string) (conn net.Conn
 	return conn, err
 }
 
+// Listen listens on a free port of this site.
+func (e *LineEnd) Listen() (l net.Listener, err error) {
+	err = e.inside(func() (err error) {
+		l, err = net.Listen("tcp", address(e.Address, 0))
+		return err
+	})
+	return l, err
+}
+
 // inside calls do in the site's namespace. Sockets that do creates stay there.
 func (e *LineEnd) inside(do func() error) error {
 	return onOwnThread(func() error {

@@ -45,10 +45,8 @@ func lineToServer(t *testing.T, roundTrip time.Duration) (_ *LineEnd, server net
 	line, err := NewLine(roundTrip)
 	mustDo(t, "line", err)
 	t.Cleanup(line.Close)
-	mustDo(t, "listen", line.Ends[1].inside(func() (err error) {
-		server, err = net.Listen("tcp", address(line.Ends[1].Address, 0))
-		return err
-	}))
+	server, err = line.Ends[1].Listen()
+	mustDo(t, "listen", err)
 	t.Cleanup(func() { server.Close() })
 	return line.Ends[0], server
 }
