@@ -188,3 +188,20 @@ func TestRecoveryIsAdvisedOnTheNodesWord(t *testing.T) {
 		})
 	}
 }
+
+func TestLeaderWithoutEtcdIsFound(t *testing.T) {
+	t.Parallel()
+	Run(t, Options{NoDriver: true}, func(c *Cluster) {
+		old, next, behind := c.Leader(0), c.Followers(0)[0], c.Followers(0)[1]
+		outsider := c.Add(nil)
+		behind.Kill()
+		old.Must("INCR", "n") // so only next can win
+		next.LoseEtcd(true)
+		old.Kill()
+		behind.Start()
+		c.Within(standStill, "a write through a node without a replica", func() error {
+			_, err := outsider.Do("INCR", "n")
+			return err
+		})
+	})
+}

@@ -270,10 +270,27 @@ func (k *Keeper) noteLeadership(ns *meta.Namespace, id meta.PartitionID, l multi
 	}
 	if !l.Leading {
 		k.o.Logger.Debug("follows", "partition", id.String(), "term", l.Term, "leader", l.Leader)
+		time.AfterFunc(announceWithin, func() { k.announceFor(ns, id, l) })
 		return
 	}
 	k.o.Logger.Info("leads", "partition", id.String(), "term", l.Term)
 	k.o.Meta.Announcer.Announce(ns, meta.Leader{Partition: id, Node: k.o.ID, Term: l.Term})
+}
+
+// announceWithin is how long a leader may take to announce itself.
+const announceWithin = 2 * time.Second
+
+// announceFor announces another node's leadership if metadata lacks it. That node may have lost etcd, and nodes
+// without a replica hear of the election in no other way.
+func (k *Keeper) announceFor(ns *meta.Namespace, id meta.PartitionID, l multiraft.Leadership) {
+	shown := k.o.Meta.View().Namespaces[id.Namespace]
+	if l.Leader == 0 || shown == nil || len(shown.Partitions) != ns.Partitions {
+		return
+	}
+	p := &shown.Partitions[id.Number]
+	if node := p.Placement.NodeOf(l.Leader); node != 0 && l.Term > p.Leader.Term {
+		k.o.Meta.Announcer.Announce(ns, meta.Leader{Partition: id, Node: node, Term: l.Term})
+	}
 }
 
 // withHome returns a namespace's settings. A database grows with its home namespace. It is locked while that is, even

@@ -34,7 +34,9 @@ func (a *Announcer) init() {
 // Announce queues an announcement. It doesn't block.
 func (a *Announcer) Announce(ns *meta.Namespace, l meta.Leader) {
 	a.Lock()
-	a.waiting[l.Partition] = announcement{l, ns.MagicCode}
+	if old := a.waiting[l.Partition]; old.magic != ns.MagicCode || old.Term <= l.Term {
+		a.waiting[l.Partition] = announcement{l, ns.MagicCode}
+	}
 	a.Unlock()
 	a.poke()
 }
