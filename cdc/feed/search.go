@@ -161,6 +161,9 @@ func (s *search) candidates() ([]string, error) {
 	order := slices.Clone(p.Replicas)
 	rand.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
 	rank := func(address string) int {
+		if address == s.current && !s.leader { // it has just failed, and may be silent
+			return 2
+		}
 		if (address == p.Leader) == s.leader {
 			return 0
 		}

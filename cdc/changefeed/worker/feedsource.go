@@ -27,6 +27,8 @@ type FeedSourceOptions struct {
 	Cluster string
 	// Nodes are feed addresses, host:port, of any nodes of the cluster.
 	Nodes []string
+	// Silence is feed.Config.Silence.
+	Silence time.Duration
 	// Dial is added to the gRPC options. Package direct says when connections have TLS.
 	Dial []grpc.DialOption
 	// GiveUp is how long replicas may fail to answer before that counts as a failure; 0 is 5 s.
@@ -92,7 +94,7 @@ func (s *FeedSource) Open(_ context.Context, namespace string, partition uint32,
 	ctx, cancel := context.WithCancel(context.Background())
 	r, err := feed.Open(ctx, feed.Config{
 		Nodes: s.o.Nodes, Namespace: namespace, Partition: partition, From: from, Follow: true, GiveUp: s.o.GiveUp,
-		Linger: s.o.Linger, Uncompressed: s.o.Uncompressed, Checksums: s.o.Checksums,
+		Silence: s.o.Silence, Linger: s.o.Linger, Uncompressed: s.o.Uncompressed, Checksums: s.o.Checksums,
 		Dial: s.o.Dial, Logger: s.o.Logger,
 	})
 	if err != nil {

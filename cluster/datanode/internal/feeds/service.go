@@ -3,6 +3,7 @@ package feeds
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -119,6 +120,7 @@ func (sv *Service) openChangefeeds() error {
 	address := o.Address
 	far, err := worker.NewFeedSource(worker.FeedSourceOptions{
 		Cluster: o.ClusterID, Nodes: []string{address}, Dial: o.Dial, Logger: o.Logger,
+		Silence: 8 * time.Second, // the default allows for the narrow lines between clusters
 	})
 	if err != nil {
 		return err
