@@ -16,6 +16,8 @@ import (
 )
 
 const (
+	// redialEvery bounds the life of a connection that may lead to the wrong peer.
+	redialEvery = 4 * time.Second
 	// answerWithin is how long a node may be silent before it counts as dead. A refused connection counts at once.
 	answerWithin = 2 * time.Second
 	// stallSlack is how much later than that a request ends at most, unless this node was frozen.
@@ -33,7 +35,7 @@ type probes struct {
 
 	running sync.WaitGroup
 	stops   map[string]context.CancelFunc // belongs to the caller of set
-	owners  sync.Map                      // address → id of the cluster that is expected there
+	owners  sync.Map                      // address → owner
 
 	mu sync.Mutex
 	// answers has the last answer by HTTP address: nil after a failure, and no entry before the first request ends.
@@ -102,16 +104,36 @@ func (p *probes) ask(ctx context.Context, address string) *nodeapi.Primary {
 	if err != nil || json.Unmarshal(a.Body, &got) != nil || got.Cluster == "" {
 		return nil
 	}
-	// A cluster that has only got the address must neither fence this one nor get its clients. A peer that was rebuilt
-	// under another id has this cluster as its own peer.
-	if slices.Contains(strings.Fields(got.Hears), p.cluster) {
-		p.owners.Store(address, got.Cluster)
-	}
-	if owner, _ := p.owners.LoadOrStore(address, got.Cluster); owner != got.Cluster {
-		p.client.CloseIdleConnections() // the next request resolves the name again
+	if !p.accepts(address, &got) {
 		return nil
 	}
 	return &got
+}
+
+// owner has the cluster that has first answered at an address, and another one that may answer there too.
+type owner struct {
+	first, other string
+	redialed     time.Time
+}
+
+// accepts reports whether an answer counts. A cluster that has only got the address must neither fence this one nor
+// get its clients. A peer that was rebuilt under another id has this cluster as its own peer. So has one that got
+// another peer's address by mistake, and therefore no such connection is kept for long.
+func (p *probes) accepts(address string, got *nodeapi.Primary) bool {
+	stored, _ := p.owners.LoadOrStore(address, owner{first: got.Cluster})
+	o := stored.(owner)
+	if got.Cluster == o.first {
+		return true
+	}
+	if slices.Contains(strings.Fields(got.Hears), p.cluster) {
+		o.other = got.Cluster
+	}
+	if got.Cluster != o.other || time.Since(o.redialed) >= redialEvery {
+		o.redialed = time.Now()
+		p.client.CloseIdleConnections() // the next request resolves the name again
+	}
+	p.owners.Store(address, o)
+	return got.Cluster == o.other
 }
 
 // all returns a copy of answers.

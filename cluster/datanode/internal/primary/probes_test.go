@@ -77,3 +77,28 @@ func TestNodesAgreeWheneverTheyProbe(t *testing.T) {
 		})
 	}
 }
+
+// staleLine keeps its connection to one cluster until it is closed. Then it reaches the one in dns.
+type staleLine struct{ connected, dns string }
+
+func (l *staleLine) CloseIdleConnections() { l.connected = l.dns }
+
+func (l *staleLine) RoundTrip(*http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	err := json.NewEncoder(w).Encode(nodeapi.Primary{Cluster: l.connected, Hears: "a"})
+	return w.Result(), err
+}
+
+func TestPeerAtAnotherPeersAddressIsLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var line staleLine
+		p := newProbes(&http.Client{Transport: &line}, "a", "shop", nil, nil)
+		for _, line = range []staleLine{{"b", "b"}, {"c", "c"}, {"c", "b"}} {
+			time.Sleep(5 * time.Second)
+			p.ask(t.Context(), "b")
+			if got := p.ask(t.Context(), "b"); got == nil || got.Cluster != line.dns {
+				t.Errorf("got %+v, want the answer of %s", got, line.dns)
+			}
+		}
+	})
+}
