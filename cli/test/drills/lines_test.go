@@ -106,6 +106,8 @@ func (d *drill) awaitTopics() {
 	}
 	service, now := sure(admin.Dial([]string{d.primary.GRPC}))(d), time.Now()
 	defer service.Close()
+	pass(time.Second)
+	d.advance() // an idle changefeed rarely saves its checkpoint
 	d.await(standStill, func() error {
 		for _, t := range topics {
 			for _, p := range sure(service.Get(d.ctx, t.id))(d).Progress {
