@@ -146,7 +146,7 @@ func TestRoundTripsAreShown(t *testing.T) {
 		c.Sleep(time.Minute)
 		var metrics, console string
 		c.Must(c.Nodes[0].Call(http.MethodGet, "/metrics", &metrics))
-		c.Must(c.Driver.Call(http.MethodGet, "/console/", &console))
+		c.Must(c.Driver.Call(http.MethodGet, "/", &console))
 		for page, want := range map[string]string{
 			metrics: `zankv_peer_round_trip_seconds{node="%d"} 0.02`, console: `20 ms to <span class="mono">%d<`,
 		} {
