@@ -392,11 +392,12 @@ func (t *SnapshotMerger) meetRemoval() {
 	switch {
 	case t.snapshotLacksKey():
 		t.kept = true
-	case st.Type.Undivided() && t.Env.Compare(st.Version, t.head.Floor) > 0:
-		t.diverge(NotPrev, event.Mutation{Op: event.OpDel, Type: st.Type, Version: limit, Floor: limit})
-	case st.Type.OneValue() && t.Env.Compare(st.Version, limit) > 0:
+	case st.Type.OneValue() && t.Env.Compare(st.Version, limit) > 0,
+		st.Type.Undivided() && t.Env.Compare(st.Floor, limit) > 0: // the list was replaced after the removal
 		t.notePassed(limit)
 		t.settle()
+	case st.Type.Undivided() && t.Env.Compare(st.Version, t.head.Floor) > 0:
+		t.diverge(NotPrev, event.Mutation{Op: event.OpDel, Type: st.Type, Version: limit, Floor: limit})
 	default:
 		o := Outcome{Register: RegisterKey, Action: Overwrite, Reason: Later, Rule: RuleTimestamp, Stored: st.Version}
 		t.note(o, event.Mutation{Op: event.OpDel, Type: st.Type, Version: limit, Floor: limit}, nil)

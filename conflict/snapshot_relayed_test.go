@@ -251,3 +251,22 @@ func TestRelayedRemovalOfASettledKey(t *testing.T) {
 		}
 	}
 }
+
+// As in the log, a removal doesn't hold up a list that was replaced after it.
+func TestSnapshotOfARemovalMeetsALaterList(t *testing.T) {
+	for later, equal := range map[string]bool{"del rpush": true, "rpush": false} {
+		h, draw := newHistory(2, PolicyDefault, []int64{5}, []int64{0}, nil), rand.New(rand.NewPCG(1, 1))
+		h.write(0, "rpush")
+		h.deliver(1, 0)
+		h.write(1, "del")
+		for _, command := range strings.Fields(later) {
+			h.write(0, command)
+		}
+		a, b := h.worlds[0], h.worlds[1]
+		before := a.content()
+		if problem := h.syncs(0, 1, draw) + h.syncs(1, 0, draw); problem != "" || a.content() != before ||
+			equal && b.content() != before || a.diverged.IsZero() != equal {
+			t.Errorf("%s: %s became %s and %s; records %v %s", later, before, a.content(), b.content(), a.logged, problem)
+		}
+	}
+}
