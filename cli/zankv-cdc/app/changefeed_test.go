@@ -54,7 +54,7 @@ func TestLifeOfAChangefeed(t *testing.T) {
 	if out = must(t, "checkpoint set -c orders --partition 0 --position 2-3"); !strings.Contains(out, "2-3") || !strings.Contains(out, "by hand") {
 		t.Errorf("checkpoint set:\n%s", out)
 	}
-	if out = must(t, "changefeed update -c orders --no-filter --to 2030-01-01T00:00:00Z --no-confirm"); !strings.Contains(out, "filter      none") || !strings.Contains(out, "to 2030-01-01") {
+	if out = must(t, "changefeed update -c orders --no-filter --to 2130-01-01T00:00:00Z --no-confirm"); !strings.Contains(out, "filter      none") || !strings.Contains(out, "to 2130-01-01") {
 		t.Errorf("update:\n%s", out)
 	}
 	if out = must(t, "changefeed resume -c orders"); !strings.HasPrefix(out, "changefeed orders is resumed") {

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -32,7 +33,7 @@ func TestDiffFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, words := range []string{
-			"set s:1 one", "hset h:1 name Ada age 36", "sadd set:1 a b", "zadd z:1 1.5 a -inf b", "rpush l:1 a b a", "setbit b:1 99999 1", "setbit b:1 7 1", "set e:1 x pxat 1907710813571", "set gone 1 px 1",
+			"set s:1 one", "hset h:1 name Ada age 36", "sadd set:1 a b", "zadd z:1 1.5 a -inf b", "rpush l:1 a b a", "setbit b:1 99999 1", "setbit b:1 7 1", "set e:1 x pxat 4907710813571", "set gone 1 px 1",
 			"setbit zeros 5000 1", "setbit zeros 5000 0",
 		} {
 			do(t, s, words)
@@ -54,9 +55,11 @@ func TestDiffFiles(t *testing.T) {
 			do(t, s, words)
 		}
 		for _, sides := range []string{" --a " + s.GRPC + " --b " + data, " --a " + data + " --b-archive " + folder} {
-			testkit.Eventually(t, sides, func() bool {
-				r := command(t, "diff"+sides)
-				return r.code == 1 && strings.Count(r.stdout, "\n") == len(changes)
+			testkit.Await(t, sides, func() error {
+				if r := command(t, "diff"+sides); r.code != 1 || strings.Count(r.stdout, "\n") != len(changes) {
+					return fmt.Errorf("%+v", r)
+				}
+				return nil
 			})
 		}
 		for _, sides := range []string{" --a " + s.GRPC + " --b-archive " + folder, " --a " + data + " --a-archive " + folder + " --b " + s.GRPC} {

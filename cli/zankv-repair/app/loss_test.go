@@ -16,7 +16,7 @@ import (
 // tailWrites are writes of every type that never leave dc-a. Their keys exist in both clusters.
 var tailWrites = []string{
 	"set s:1 new", "append s:2 more", "hset h:1 name new", "hdel h:1 old", "sadd set:1 new", "srem set:1 old", "zadd z:1 7.5 new", "rpush l:1 new", "lpop l:1", "lpush l:1 first", "setbit b:1 70 1",
-	"pexpireat e:1 1907710813571", "del gone:1", "set {x}only-a 1", "set covered:1 old", "hset covered:2 f old g old", "rpush covered:3 old", "rpush open:1 old",
+	"pexpireat e:1 4907710813571", "del gone:1", "set {x}only-a 1", "set covered:1 old", "hset covered:2 f old g old", "rpush covered:3 old", "rpush open:1 old",
 }
 
 // losing returns two clusters. The first has a tail of writes that the other one never received, and
@@ -93,7 +93,7 @@ func TestLoss(t *testing.T) {
 	}
 	for words, want := range map[string]string{
 		"get s:1": "new", "get s:2": "somemore", "hgetall h:1": "[name new]", "smembers set:1": "[new]", "zrange z:1 0 -1 withscores": "[old 1 new 7.5]", "lrange l:1 0 -1": "[first second new]",
-		"bitcount b:1": "2", "pexpiretime e:1": "1907710813571", "exists gone:1": "0", "get {x}only-a": "1", "get covered:1": "later", "hgetall covered:2": "[f later]",
+		"bitcount b:1": "2", "pexpiretime e:1": "4907710813571", "exists gone:1": "0", "get {x}only-a": "1", "get covered:1": "later", "hgetall covered:2": "[f later]",
 	} {
 		if got := do(t, w.B, words); got != want {
 			t.Errorf("%s: %s, want %s", words, got, want)
