@@ -3,9 +3,8 @@ package drills
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
-
-	"github.com/zankv/zankv/cdc/changefeed/admin"
 )
 
 // standStill is how long a client or a link may get nothing while a majority of each cluster is connected. The
@@ -71,25 +70,26 @@ func (d *drill) swapAddresses() {
 	d.advance()
 }
 
+// No two probeKeys share one of four partitions.
+var probeKeys = []string{"{a}probe", "{b}probe", "{c}probe", "{d}probe"}
+
 // advance writes to each partition through the primary's last node, and waits until all clusters have it. Then it
 // does the same with the removal.
 func (d *drill) advance() {
 	d.Helper()
-	// No two of these tags share one of four partitions.
-	keys := []string{"{a}probe", "{b}probe", "{c}probe", "{d}probe"}
-	for _, want := range []int{len(keys), 0} {
+	for _, want := range []int{len(probeKeys), 0} {
 		deadline := time.Now().Add(standStill + 20*d.delay)
 		for _, c := range append([]*cluster{d.primary}, d.others(d.primary)...) {
 			client := c.ClientOf(c.Nodes-1, 0)
 			d.await(time.Until(deadline), func() (err error) {
-				for _, key := range keys {
+				for _, key := range probeKeys {
 					if c == d.primary && want > 0 {
 						err = errors.Join(err, client.Set(d.ctx, key, "", 0).Err())
 					} else if c == d.primary {
 						err = errors.Join(err, client.Del(d.ctx, key).Err())
 					}
 				}
-				if got := client.Exists(d.ctx, keys...); got.Err() != nil || got.Val() != int64(want) {
+				if got := client.Exists(d.ctx, probeKeys...); got.Err() != nil || got.Val() != int64(want) {
 					err = errors.Join(err, fmt.Errorf("%s stands still: %v, want %d", c, got, want))
 				}
 				return err
@@ -99,23 +99,24 @@ func (d *drill) advance() {
 	}
 }
 
-// awaitTopics waits until the checkpoints of the primary's topics have passed this moment.
+// awaitTopics writes to each partition, and waits until the primary's topics have that.
 func (d *drill) awaitTopics() {
 	if d.topic == "" {
 		return
 	}
-	service, now := sure(admin.Dial([]string{d.primary.GRPC}))(d), time.Now()
-	defer service.Close()
-	pass(time.Second)
-	d.advance() // an idle changefeed rarely saves its checkpoint
-	d.await(standStill, func() error {
-		for _, t := range topics {
-			for _, p := range sure(service.Get(d.ctx, t.id))(d).Progress {
-				if p.Time < now.UnixNano() {
-					return fmt.Errorf("changefeed %s stands still: %+v", t.id, p)
-				}
+	client, value := d.primary.ClientOf(d.primary.Nodes-1, 0), fmt.Sprint(time.Now().UnixNano())
+	defer client.Close()
+	for _, key := range probeKeys {
+		d.must(client.Set(d.ctx, key, value, 0).Err())
+	}
+	for _, t := range topics {
+		d.await(standStill, func() error {
+			got := d.consume(t).values()
+			if i := slices.IndexFunc(probeKeys, func(key string) bool { return got[key] != value }); i >= 0 {
+				return fmt.Errorf("topic %s stands still: it lacks %s", t.id, probeKeys[i])
 			}
-		}
-		return nil
-	})
+			return nil
+		})
+	}
+	d.advance() // removes the keys
 }
