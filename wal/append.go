@@ -263,7 +263,7 @@ func (w *writer) finish(sync bool) error {
 	if sync {
 		// Segments may leave the log only after the records that made them superfluous are durable.
 		if old, oldest := w.l.segs.shed(); old != nil {
-			w.l.keeper.retire(old, oldest)
+			w.l.keeper.retirer.add(old, oldest)
 		}
 	}
 	if cap(w.buf) > keepBuf {

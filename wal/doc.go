@@ -12,8 +12,8 @@
 //     before it.
 //  2. After a crash the log is a prefix of the frames written. Each frame is whole or absent.
 //  3. Damage to bytes that are known to have been synced is an error that names file and offset,
-//     never a shorter log. Open reports it, unless the entries there are settled; then Verify or a
-//     reader does. Only a lost side file shortens a log, and no further than Group.AllowMove allowed.
+//     never a shorter log. Open reports it, unless the entries there are settled; then Stats and
+//     readers do. Only a lost side file shortens a log, and no further than Group.AllowMove allowed.
 //  4. Bytes from a file's earlier use, and frames that a recovery cut off, never count.
 //  5. After a failed write or sync nothing more is written, and every later call fails
 //     (ErrPoisoned).
@@ -33,8 +33,8 @@
 // Compact and Verify read files beside all other calls, and must have returned before Close.
 // One lock serializes Append, Rewrite, Reclaim, RemoveGroup and Close. Group's methods may be called at
 // any time from any goroutine. They lock the memory of one group for a short time, and no file is read
-// or written under that lock. The Log owns one goroutine, which prepares the next segment and
-// recycles retired ones. The order in which locks nest is written at Log.
+// or written under that lock. The Log owns two goroutines: one prepares the next segment, and one
+// deletes retired ones. The order in which locks nest is written at Log.
 //
 // # Crash safety
 //

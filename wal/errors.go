@@ -3,6 +3,9 @@ package wal
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"slices"
+	"syscall"
 )
 
 // The classes of errors. Compacted (stale) and unavailable entries are reported as
@@ -48,4 +51,10 @@ func (e *CorruptError) Is(target error) bool { return target == ErrCorrupt }
 
 func corrupt(file string, offset int64, format string, args ...any) error {
 	return &CorruptError{File: file, Offset: offset, Reason: fmt.Sprintf(format, args...)}
+}
+
+// isDamage reports whether an error shows that a file's content is gone. A lack of rights or descriptors doesn't.
+func isDamage(err error) bool {
+	causes := []error{ErrCorrupt, fs.ErrNotExist, syscall.EIO, syscall.EISDIR, syscall.EUCLEAN, syscall.EBADMSG}
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 }

@@ -5,7 +5,7 @@ func (w *window) frame(s *segment, off, end int64) (h frameHeader, b []byte, err
 	if off+frameHeaderSize > end {
 		return h, nil, nil
 	}
-	if b, err = w.at(s.f, s.name, off, frameHeaderSize, end); err != nil {
+	if b, err = w.at(s, off, frameHeaderSize, end); err != nil {
 		return h, nil, err
 	}
 	h, ok := decodeFrameHeader(b, off)
@@ -13,7 +13,7 @@ func (w *window) frame(s *segment, off, end int64) (h frameHeader, b []byte, err
 	if !ok || off+size > end {
 		return h, nil, nil
 	}
-	if b, err = w.at(s.f, s.name, off, int(size), end); err != nil || !frameValid(b, s.id) {
+	if b, err = w.at(s, off, int(size), end); err != nil || !frameValid(b, s.id) {
 		return h, nil, err
 	}
 	return h, b, nil

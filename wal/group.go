@@ -38,6 +38,8 @@ type Group struct {
 		// files. Some entry up to damaged can't be read.
 		settled, damaged uint64
 		floor            Base
+		// harmed is the last entry in a damaged file, until the second truncation beyond it.
+		harmed uint64
 	}
 
 	// cuts counts how often entries were replaced. When it changes, a scanner has to locate its
@@ -117,6 +119,9 @@ func (g *Group) Truncate(index uint64) error {
 	term, err := g.termLocked(index)
 	if err != nil {
 		return fmt.Errorf("truncate group %d to %d, last is %d: %w", g.id, index, g.mu.last, err)
+	}
+	if g.mu.harmed <= g.mu.base {
+		g.mu.harmed = 0
 	}
 	g.forgetLocked(index, term)
 	g.recordBaseLocked()
@@ -213,7 +218,7 @@ func (g *Group) spanForLocked(seg *segment, index, term uint64) *span {
 func (g *Group) resetLocked(index, term uint64, seg *segment) {
 	g.cuts.Add(1)
 	g.log.index.release(g.mu.spans)
-	g.mu.settled, g.mu.damaged, g.mu.floor = 0, 0, Base{}
+	g.mu.settled, g.mu.damaged, g.mu.harmed, g.mu.floor = 0, 0, 0, Base{}
 	g.mu.spans, g.mu.terms, g.mu.truncating = nil, nil, false
 	g.mu.cache.drop(len(g.mu.cache.entries) - g.mu.cache.head)
 	g.mu.base, g.mu.baseTerm, g.mu.last = index, term, index

@@ -48,6 +48,9 @@ type Options struct {
 	FS        FS
 	// Now is the wall clock, time.Now by default.
 	Now func() time.Time
+	// FreeBytes makes Open free so much disk space before it writes anything, as far as the oldest segments have
+	// only settled entries. GroupStats.DamagedIndex tells each group which entries it has lost.
+	FreeBytes int64
 }
 
 func (o *Options) setDefaults() error {
@@ -70,15 +73,16 @@ func (o *Options) setDefaults() error {
 
 // Log is the log of a node.
 //
-// Locks nest in this order: compactor.mu, writer.mu, groups.mu, Group.mu, segs.mu. pending.mu, keeper.mu
-// and bound.mu may be taken under any of them, and no lock is taken under these three. Only compactor.mu
-// and writer.mu may be held while a file is read or written.
+// Locks nest in this order: compactor.mu, writer.mu, groups.mu, Group.mu, segs.mu. The other locks may be
+// taken under any of them, and no lock is taken under those. Files are read only under compactor.mu, and
+// written only under that and writer.mu.
 type Log struct {
 	opts    Options
 	lock    io.Closer
 	segs    segments
 	bound   bound
 	keeper  keeper
+	pages   pageCache
 	index   indexBudget
 	cached  atomic.Int64
 	diskCap atomic.Int64  // Options.MaxDiskBytes, or what has replaced it
@@ -105,8 +109,9 @@ type Log struct {
 
 // Open opens the log in Options.Dir, or creates one. It reads the last segment, and those with entries
 // that aren't settled (Group.Settle). Of the others it reads only the summaries. If the process died
-// while it wrote, Open cuts off the torn tail. Damage that it meets before the tail is a *CorruptError,
-// and missing frames are ErrLost (see Options.Bound); in both cases nothing on disk was changed. nil
+// while it wrote, Open cuts off the torn tail. A damaged or missing file with a summary and only settled
+// entries is reported as by Verify. Other damage before the tail is a *CorruptError, and missing frames
+// are ErrLost (see Options.Bound); in both cases nothing on disk was changed. nil
 // promises that the whole content of the log is durable.
 func Open(o Options) (*Log, error) {
 	if err := o.setDefaults(); err != nil {
@@ -120,8 +125,9 @@ func Open(o Options) (*Log, error) {
 	l.index.dist.Store(minMarkDistance)
 	l.keeper = keeper{
 		fs: o.FS, dir: o.Dir, size: o.SegmentBytes, spares: max(o.RecycleSegments, 0), prezero: !o.NoPrezero, log: o.Logger,
-		poison: func(err error) { l.poison(err) }, failure: l.Err, synced: l.synced.Load, release: l.bound.setOldest,
+		poison: func(err error) { l.poison(err) }, failure: l.Err, synced: l.synced.Load, pages: &l.pages,
 	}
+	l.keeper.retirer = retirer{k: &l.keeper, release: l.bound.setOldest}
 	if err := l.open(); err != nil {
 		return nil, errors.Join(fmt.Errorf("wal: open %s: %w", o.Dir, err), l.closeFiles())
 	}
@@ -147,6 +153,7 @@ func (l *Log) open() (err error) {
 		return err
 	}
 	l.writer.start(l, binary.LittleEndian.Uint64(life[:]))
+	l.pages.start()
 	l.keeper.start()
 	l.started = true
 	return nil
@@ -261,6 +268,6 @@ func (l *Log) takePending() []*Group {
 // releaseSegment drops a reader's reference to a segment.
 func (l *Log) releaseSegment(s *segment) {
 	if s.refs.Add(-1) == 0 {
-		l.keeper.kick()
+		l.keeper.retirer.kick()
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wakeup"
@@ -24,11 +24,10 @@ type spare struct {
 	name string
 	f    File
 	size int64
-	old  *segment // the segment that the file was, which may still have readers; nil for a new file
 }
 
-// keeper owns the goroutine that prepares the next segment and recycles retired ones, so that
-// Append seldom waits for anything but its own write and sync.
+// keeper owns the goroutine that prepares the next segment, so that Append seldom waits for
+// anything but its own write and sync.
 //
 // A file goes through these steps:
 //
@@ -54,9 +53,9 @@ type keeper struct {
 	// failure returns the error that has poisoned the log, or nil.
 	failure func() error
 	// synced returns the last durable frame, for a new segment's header.
-	synced func() uint64
-	// release durably records that only segments from this id on are needed.
-	release func(oldest uint64) error
+	synced  func() uint64
+	pages   *pageCache
+	retirer retirer
 
 	mu struct {
 		sync.Mutex
@@ -64,9 +63,6 @@ type keeper struct {
 		next    *segment
 		wanted  bool  // Append waits for next
 		err     error // why next can't be made, for the waiting Append
-		retired []*segment
-		oldest  uint64   // id of the oldest segment left in the log
-		waiting []*spare // retired, with readers left
 		ready   []*spare
 		lastID  uint64 // highest segment id in use so far
 		nameNo  uint64 // last number used in a spare's name
@@ -82,6 +78,7 @@ func (k *keeper) start() {
 	k.mu.Cond = sync.NewCond(&k.mu.Mutex)
 	k.wake = make(chan struct{}, 1)
 	k.done = make(chan struct{})
+	k.retirer.start()
 	go k.run()
 	k.kick()
 }
@@ -91,8 +88,6 @@ func (k *keeper) kick() { wakeup.Send(k.wake) }
 func (k *keeper) run() {
 	defer close(k.done)
 	for range k.wake {
-		k.retireAll()
-		k.reclaimFiles()
 		k.writeSummaries()
 		k.fill()
 		k.mu.Lock()
@@ -107,16 +102,13 @@ func (k *keeper) run() {
 
 // close ends the goroutine and closes every file that isn't part of the log.
 func (k *keeper) close() error {
+	errs := []error{k.retirer.close()}
 	k.mu.Lock()
 	k.mu.closing = true
 	k.mu.Unlock()
 	k.kick()
 	<-k.done
-	var errs []error
-	for _, s := range slices.Concat(k.mu.ready, k.mu.waiting) {
-		errs = append(errs, s.f.Close())
-	}
-	for _, s := range k.mu.retired {
+	for _, s := range k.mu.ready {
 		errs = append(errs, s.f.Close())
 	}
 	if k.mu.next != nil {
@@ -144,49 +136,6 @@ func (k *keeper) awaitNext() (*segment, error) {
 	return s, nil
 }
 
-// retire hands over segments that left the log, oldest first. oldest is the id of the oldest
-// segment left.
-func (k *keeper) retire(segs []*segment, oldest uint64) {
-	k.mu.Lock()
-	k.mu.retired, k.mu.oldest = append(k.mu.retired, segs...), oldest
-	k.mu.Unlock()
-	k.kick()
-}
-
-// retireAll renames retired segments one by one and makes each rename durable before the next.
-// Otherwise a crash could keep an older segment and lose the newer one with the record that
-// truncates the older one's entries.
-func (k *keeper) retireAll() {
-	for {
-		k.mu.Lock()
-		if len(k.mu.retired) == 0 {
-			k.mu.Unlock()
-			return
-		}
-		s, oldest := k.mu.retired[0], k.mu.oldest
-		k.mu.Unlock()
-		if err := k.release(oldest); err != nil {
-			k.poison(err)
-			return
-		}
-		name := k.spareName()
-		if err := k.fs.Rename(s.name, name); err != nil {
-			// It stays first in the queue: no later segment may go before it.
-			k.log.Warn("wal: a segment can't be retired; it will be tried again", "file", s.name, "err", err)
-			return
-		}
-		if err := k.fs.SyncDir(k.dir); err != nil {
-			k.poison(fmt.Errorf("sync directory %s: %w", k.dir, err))
-			return
-		}
-		k.removeSummary(s)
-		k.mu.Lock()
-		k.mu.retired = k.mu.retired[1:]
-		k.mu.waiting = append(k.mu.waiting, &spare{name: name, f: s.f, size: s.size, old: s})
-		k.mu.Unlock()
-	}
-}
-
 func (k *keeper) spareName() string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -194,28 +143,15 @@ func (k *keeper) spareName() string {
 	return filepath.Join(k.dir, fmt.Sprintf("%s%d", sparePrefix, k.mu.nameNo))
 }
 
-// reclaimFiles turns retired files without readers into spares. It removes files that are too many
-// or have another size.
-func (k *keeper) reclaimFiles() {
+// recycle keeps a file as a spare, unless there are enough or it has another size.
+func (k *keeper) recycle(s *spare) bool {
 	k.mu.Lock()
-	var drop, keep []*spare
-	for _, s := range k.mu.waiting {
-		switch {
-		case s.old.refs.Load() > 0:
-			keep = append(keep, s)
-		case s.size == k.size && len(k.mu.ready) < k.spares:
-			k.mu.ready = append(k.mu.ready, s)
-		default:
-			drop = append(drop, s)
-		}
+	defer k.mu.Unlock()
+	fits := s.size == k.size && len(k.mu.ready) < k.spares
+	if fits {
+		k.mu.ready = append(k.mu.ready, s)
 	}
-	k.mu.waiting = keep
-	k.mu.Unlock()
-	for _, s := range drop {
-		if err := errors.Join(s.f.Close(), k.fs.Remove(s.name)); err != nil {
-			k.log.Warn("wal: a retired segment can't be removed", "file", s.name, "err", err)
-		}
-	}
+	return fits
 }
 
 // fill makes the next segment if there is none. It reports a failure only to an Append that waits;
@@ -227,7 +163,11 @@ func (k *keeper) fill() {
 	if !need {
 		return
 	}
+	freeing := k.retirer.busy()
 	s, err := k.prepare()
+	if freeing && errors.Is(err, syscall.ENOSPC) {
+		return // the retirer wakes the keeper
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if err == nil {
@@ -269,7 +209,7 @@ func (k *keeper) prepare() (*segment, error) {
 		k.poison(err)
 		return nil, errors.Join(err, s.f.Close())
 	}
-	next := &segment{id: id, name: name, f: s.f, size: s.size, seed: seed(id)}
+	next := &segment{id: id, name: name, f: s.f, size: s.size, seed: seed(id), pages: k.pages}
 	next.written.Store(segmentHeaderSize)
 	return next, nil
 }

@@ -51,7 +51,6 @@ type recovery struct {
 	seq       uint64   // number of the last frame applied
 	life      uint64
 	summary   *summary // of the segment read last
-	stored    bool     // all of summary is on disk
 	side      []string // names of the side files
 	summaries []string // names of the stored summaries
 	frames    uint64
@@ -82,6 +81,7 @@ func (l *Log) recover() error {
 		if l.opts.Existing {
 			return fmt.Errorf("%w: the directory %s has no segments", ErrLost, l.opts.Dir)
 		}
+		r.removeStraySummaries()
 		if err := l.create(); err != nil {
 			return err
 		}
@@ -100,6 +100,7 @@ func (l *Log) recover() error {
 	if err := l.recoverSideFiles(r.side); err != nil {
 		return err
 	}
+	l.reportLost()
 	r.removeStraySummaries()
 	l.opts.Logger.Info("wal: recovered", "dir", l.opts.Dir, "segments", tail+1, "frames", r.frames, "bytes", bytes,
 		"groups", len(l.groups.m), "took", time.Since(start))
@@ -112,6 +113,7 @@ func (r *recovery) openAll() error {
 	if err != nil {
 		return err
 	}
+	names = append(names, r.missingSegments(names)...)
 	slices.Sort(names)
 	k := &r.l.keeper
 	for _, name := range names {
@@ -157,16 +159,28 @@ func (r *recovery) openSegment(path string, id uint64) error {
 	if err != nil {
 		return err
 	}
+	if s.lost != nil && id == r.bound.oldest && s.size == 0 {
+		s.lost = fmt.Errorf("%w: %s says that a segment is needed: %v", ErrLost, r.l.opts.Bound, s.lost)
+	}
 	r.l.segs.push(s) // so that it is closed even after an error
+	after, err := s.readHeader()
+	r.segs, r.after = append(r.segs, s), append(r.after, after)
+	if isDamage(err) {
+		s.lose(err)
+		return nil
+	}
+	return err
+}
+
+// readHeader checks a segment's header, and returns its "after" field.
+func (s *segment) readHeader() (after uint64, err error) {
 	head := make([]byte, min(s.size, segmentHeaderSize))
 	if len(head) > 0 {
 		if _, err := s.f.ReadAt(head, 0); err != nil {
-			return fmt.Errorf("read header of %s: %w", path, err)
+			return 0, fmt.Errorf("read header of %s: %w", s.name, err)
 		}
 	}
-	after, err := decodeSegmentHeader(head, path, id)
-	r.segs, r.after = append(r.segs, s), append(r.after, after)
-	return err
+	return decodeSegmentHeader(head, s.name, s.id)
 }
 
 func (r *recovery) openSpare(path string) error {
@@ -176,8 +190,7 @@ func (r *recovery) openSpare(path string) error {
 		return err
 	}
 	size, err := f.Size()
-	if err == nil && size == k.size && len(k.mu.ready) < k.spares {
-		k.mu.ready = append(k.mu.ready, &spare{name: path, f: f, size: size})
+	if err == nil && k.recycle(&spare{name: path, f: f, size: size}) {
 		return nil
 	}
 	if e := f.Close(); err == nil {
@@ -204,14 +217,14 @@ func (r *recovery) readAll() (tail int, off, bytes int64, err error) {
 			return 0, 0, 0, corrupt(s.name, segmentHeaderSize,
 				"the first frame is damaged: this is the oldest segment left, so it had frames")
 		}
-		if i > 0 && !r.stored {
+		if i > 0 && !r.segs[tail].summarized {
 			r.l.keeper.storeSummary(r.segs[tail], r.summary)
 		}
 		for id, part := range sum.groups {
 			r.l.Group(id).replay(s, part)
 		}
 		r.l.maybeShrink()
-		r.summary, r.stored = sum, stored
+		r.summary, s.summarized = sum, stored
 		tail, off, bytes = i, sum.end(), bytes+sum.end()
 		s.written.Store(off)
 	}
@@ -233,6 +246,11 @@ func (r *recovery) readSegment(i int) (sum *summary, stored bool, err error) {
 		defer func() { r.win.chunk = largeBuffer }()
 	} else {
 		sum = r.l.newSummary()
+	}
+	if s.lost != nil && stored {
+		return sum, true, nil
+	} else if s.lost != nil {
+		return nil, false, s.lost
 	}
 	for ; ; stored = false {
 		off := sum.end()
@@ -262,6 +280,9 @@ func (r *recovery) storedSummary(i int) *summary {
 		return nil
 	}
 	if sum.first.seq <= r.bound.seq && r.bound.seq <= sum.last.seq {
+		return nil
+	}
+	if !sum.endsIn(r.segs[i]) && !r.standsIn(i, sum) {
 		return nil
 	}
 	return sum
@@ -299,6 +320,9 @@ func (r *recovery) checkDamage(tail int, end int64) error {
 	missing := r.seq + 1
 	for i := tail; i < len(r.segs); i++ {
 		s, off := r.segs[i], int64(segmentHeaderSize)
+		if s.lost != nil {
+			return s.lost
+		}
 		if i == tail {
 			off = end
 		}
@@ -328,7 +352,7 @@ func (r *recovery) checkDamage(tail int, end int64) error {
 // fits there. Most of a segment is empty, and each start searches all of that, so this loop is tight.
 func (r *recovery) nextMagic(s *segment, off int64) (int64, error) {
 	for off+frameHeaderSize <= s.size {
-		if _, err := r.win.at(s.f, s.name, off, frameHeaderSize, s.size); err != nil {
+		if _, err := r.win.at(s, off, frameHeaderSize, s.size); err != nil {
 			return off, err
 		}
 		for b := r.win.buf[off-r.win.start:]; len(b) >= frameHeaderSize; b = b[frameAlign:] {
@@ -351,6 +375,9 @@ func (r *recovery) finish(tail int) error {
 		}
 	}
 	if err := l.verifyUnsettled(); err != nil {
+		return err
+	}
+	if err := l.giveUp(r.segs[:tail]); err != nil {
 		return err
 	}
 	active, rest := r.segs[tail], r.segs[tail+1:]

@@ -27,39 +27,59 @@ const MaxRewriteBytes = 1 << 20
 // and stay longer. With an older time, entries would be dropped before they reach the age up to
 // which they are kept.
 func (l *Log) Rewrite(group uint64) error {
+	for {
+		err := l.tryRewrite(l.Group(group))
+		if err == nil {
+			return nil
+		}
+		if !errors.Is(err, errChanged) {
+			return fmt.Errorf("rewrite group %d: %w", group, err)
+		}
+	}
+}
+
+var errChanged = errors.New("the entries have changed while they were read")
+
+// tryRewrite reads the entries before it takes writer.mu, so that no append waits for the disk's reads.
+func (l *Log) tryRewrite(g *Group) error {
+	live := l.segs.snapshot()
+	g.mu.RLock()
+	stays, base, cuts := g.mu.pin == nil || g.mu.pin == live[len(live)-1], g.mu.base, g.cuts.Load()
+	g.mu.RUnlock()
+	var o op
+	var readErr error
+	if !stays {
+		o, readErr = g.moveOp()
+	}
 	w := &l.writer
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err := w.begin(); err != nil {
+	if err := w.begin(); err != nil || stays {
 		return err
 	}
-	g := l.Group(group)
-	g.mu.RLock()
-	pin, bytes := g.mu.pin, g.bytesLocked()
-	g.mu.RUnlock()
-	if pin == nil || pin == w.active {
-		return nil
+	if g.cuts.Load() != cuts || g.FirstIndex() != base+1 {
+		return errChanged
 	}
-	if bytes > MaxRewriteBytes {
-		return fmt.Errorf("rewrite group %d: %w: %d bytes of entries are left, at most %d can move", group, ErrTooLarge, bytes, MaxRewriteBytes)
+	if readErr != nil {
+		return readErr
 	}
-	o, err := g.moveOp()
-	for errors.Is(err, raft.ErrCompacted) { // truncated meanwhile: try again
-		o, err = g.moveOp()
+	next, end := base+uint64(len(o.entries))+1, g.LastIndex()+1
+	appended, _ := g.Cached(next, end, MaxRewriteBytes) // after an error there are too few
+	if next+uint64(len(appended)) != end {
+		return errChanged
 	}
-	if err != nil {
-		return fmt.Errorf("rewrite group %d: %w", group, err)
-	}
-	return w.move(o, bytes > 0)
+	o.entries, o.hs, o.location.at = append(o.entries, appended...), g.HardState(), g.newest().UnixNano()
+	return w.move(o, len(o.entries) > 0)
 }
 
-// moveOp collects everything that the group still needs. It may read up to MaxRewriteBytes under
-// writer.mu, and appends wait for that as they wait for the sync. In return, no append can change
-// the entries meanwhile. Only Truncate can.
+// moveOp reads the group's base and entries.
 func (g *Group) moveOp() (o op, err error) {
 	stats := g.Stats()
-	o = op{g: g, kind: opMove, base: Base{Index: stats.First - 1}, hs: g.HardState()}
-	o.location.at = g.newest().UnixNano()
+	if stats.Bytes > MaxRewriteBytes {
+		return o, fmt.Errorf("%w: %d bytes of entries are left, at most %d can move",
+			ErrTooLarge, stats.Bytes, MaxRewriteBytes)
+	}
+	o = op{g: g, kind: opMove, base: Base{Index: stats.First - 1}}
 	if o.base.Term, err = g.Term(o.base.Index); err == nil && stats.Last > o.base.Index {
 		o.entries, err = g.Entries(stats.First, stats.Last+1, noLimit)
 	}

@@ -1,17 +1,10 @@
 package wal
 
 import (
-	"fmt"
-	"sort"
 	"sync"
 
 	"go.etcd.io/etcd/raft/v3"
 	"go.etcd.io/etcd/raft/v3/raftpb"
-)
-
-const (
-	minChunk = 4 << 10
-	maxChunk = 256 << 10
 )
 
 // scanner reads a group's entries from disk, in order. It remembers where it is in the file, so
@@ -23,13 +16,7 @@ type scanner struct {
 	next uint64
 	sp   span   // a copy; sp.seg is referenced
 	cuts uint64 // the group's cuts when sp was copied
-	// off is the offset of the next record, end that of the end of its frame's records. If end is
-	// 0, the next entry has to be located first. If it is -1, the frame's header has to be read
-	// first.
-	off, end int64
-	frame    int64
-	win      window
-	header   [frameHeaderSize]byte
+	recordCursor
 }
 
 var scanners = sync.Pool{New: func() any { return new(scanner) }}
@@ -40,7 +27,7 @@ func (s *scanner) release() {
 	if s.sp.seg != nil {
 		s.g.log.releaseSegment(s.sp.seg)
 	}
-	s.sp, s.end = span{}, 0
+	s.sp, s.seg, s.end = span{}, nil, 0
 	s.win.empty()
 }
 
@@ -49,19 +36,10 @@ func (s *scanner) release() {
 func (s *scanner) locate() error {
 	s.g.mu.RLock()
 	defer s.g.mu.RUnlock()
-	if s.g.mu.removed {
-		return ErrRemoved
+	sp, err := s.g.spanOfLocked(s.next)
+	if err != nil {
+		return err
 	}
-	if s.next <= s.g.mu.base {
-		return raft.ErrCompacted
-	}
-	spans := s.g.mu.spans
-	n := sort.Search(len(spans), func(i int) bool { return spans[i].last >= s.next })
-	if n == len(spans) {
-		return raft.ErrUnavailable
-	}
-	sp := spans[n]
-	m := sp.best(s.next)
 	if old := s.sp.seg; old != sp.seg {
 		// The group's lock keeps the segment pinned, so it is still in the log and can't be
 		// recycled before it is referenced.
@@ -71,14 +49,22 @@ func (s *scanner) locate() error {
 		}
 		s.end, s.win.buf, s.win.chunk = 0, s.win.buf[:0], minChunk
 	}
-	s.sp, s.cuts = sp, s.g.cuts.Load()
-	if s.end == 0 || int64(m.off) > s.off {
-		if !s.win.has(int64(m.off), recordHeaderSize) {
-			s.win.chunk = minChunk
-		}
-		s.frame, s.off, s.end = int64(m.frame), int64(m.off), -1
-	}
+	s.sp, s.seg, s.cuts = sp, sp.seg, s.g.cuts.Load()
+	s.skipTo(sp.best(s.next))
 	return nil
+}
+
+// spanOfLocked returns a copy of the span that has an entry.
+func (g *Group) spanOfLocked(index uint64) (span, error) {
+	switch {
+	case g.mu.removed:
+		return span{}, ErrRemoved
+	case index <= g.mu.base:
+		return span{}, raft.ErrCompacted
+	case index > g.mu.last:
+		return span{}, raft.ErrUnavailable
+	}
+	return g.mu.spans[g.spanAfterLocked(index-1)], nil
 }
 
 // fill appends entries to dst, up to index max and at most limit bytes, but always at least one.
@@ -131,94 +117,12 @@ func (s *scanner) fill(dst []raftpb.Entry, max, limit uint64, own bool) ([]raftp
 // Otherwise step moves past the record. full means that the buffer would have to move although hold
 // forbids it.
 func (s *scanner) step(hold bool) (e raftpb.Entry, full bool, err error) {
-	if s.off == s.end || s.end < 0 {
-		full, err = s.enterFrame(hold)
-		return e, full, err
+	r, full, err := s.header(hold)
+	if r.isEntry && r.group == s.g.id && r.index >= s.next {
+		return s.entry(r, s.next, hold)
 	}
-	b, ok, err := s.peek(recordHeaderSize, hold)
-	if !ok || err != nil {
-		return e, !ok && err == nil, err
-	}
-	size := int64(le.Uint32(b[4:]))
-	if size < recordHeaderSize || s.off+size > s.end {
-		return e, false, corrupt(s.sp.seg.name, s.off, "record of %d bytes, its frame has %d left", size, s.end-s.off)
-	}
-	if b[32] != kindEntry || le.Uint64(b[8:]) != s.g.id || le.Uint64(b[16:]) < s.next {
-		s.off += size
-		return e, false, nil
-	}
-	b, ok, err = s.peek(int(size), hold)
-	if !ok || err != nil {
-		return e, !ok && err == nil, err
-	}
-	if !recordValid(b, s.sp.seg.seed) {
-		return e, false, corrupt(s.sp.seg.name, s.off, "checksum of entry %d of group %d doesn't match", s.next, s.g.id)
-	}
-	r, err := decodeRecord(b)
-	if err != nil {
-		return e, false, corrupt(s.sp.seg.name, s.off, "%v", err)
-	}
-	if r.index != s.next {
-		return e, false, corrupt(s.sp.seg.name, s.off, "entry %d of group %d, want %d", r.index, s.g.id, s.next)
-	}
-	return r.entry(), false, nil
-}
-
-// enterFrame reads the header of a frame: the one that a mark named, or else the one after the
-// finished frame. full is as in step.
-func (s *scanner) enterFrame(hold bool) (full bool, err error) {
-	jumped := s.end < 0
-	frame := s.frame
-	if !jumped {
-		frame = align(s.off)
-	}
-	if hold && !s.win.has(frame, frameHeaderSize) {
-		return true, nil
-	}
-	seg := s.sp.seg
-	end := seg.written.Load()
-	b, err := s.frameHeader(frame, end, jumped && s.off-frame > minChunk)
-	if err != nil {
-		return false, err
-	}
-	h, ok := decodeFrameHeader(b, frame)
-	if !ok || frame+frameSize(int(h.length)) > end {
-		return false, corrupt(seg.name, frame, "no frame here, entry %d of group %d was expected in it or after", s.next, s.g.id)
-	}
-	s.frame, s.end = frame, frame+frameHeaderSize+int64(h.length)
-	if !jumped {
-		s.off = frame + frameHeaderSize
-	}
-	return false, nil
-}
-
-// frameHeader reads a frame's header. With apart set, it bypasses the buffer, because the wanted
-// record is far behind the header.
-func (s *scanner) frameHeader(frame, end int64, apart bool) ([]byte, error) {
-	seg := s.sp.seg
-	if !apart || s.win.has(frame, frameHeaderSize) {
-		return s.win.at(seg.f, seg.name, frame, frameHeaderSize, end)
-	}
-	if _, err := seg.f.ReadAt(s.header[:], frame); err != nil {
-		return nil, fmt.Errorf("wal: read frame header at %d of %s: %w", frame, seg.name, err)
-	}
-	return s.header[:], nil
-}
-
-// peek returns the n bytes at off. ok is false if the buffer would have to move for them and hold
-// forbids it.
-func (s *scanner) peek(n int, hold bool) (b []byte, ok bool, err error) {
-	seg := s.sp.seg
-	if s.win.has(s.off, n) {
-		b, err = s.win.at(seg.f, seg.name, s.off, n, 0)
-		return b, true, err
-	}
-	if hold {
-		return nil, false, nil
-	}
-	s.win.chunk = min(2*s.win.chunk, maxChunk)
-	b, err = s.win.at(seg.f, seg.name, s.off, n, seg.written.Load())
-	return b, true, err
+	s.off += r.size
+	return e, full, err
 }
 
 // Entries returns the entries in [lo, hi) that fit in maxBytes, and at least one, as raft's Storage

@@ -1,7 +1,6 @@
 package wal
 
 import (
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -21,11 +20,12 @@ const (
 // segment is one file of the log. Its id and name never change: a recycled file becomes a new
 // segment.
 type segment struct {
-	id   uint64
-	name string
-	f    File
-	size int64
-	seed uint32
+	id    uint64
+	name  string
+	f     File
+	pages *pageCache
+	size  int64
+	seed  uint32
 	// start is the size of all earlier segments, counted from the oldest one at Open. A side file has 0.
 	start int64
 	// side says that this is a side file. entryBytes is the size of its entries, retained or not.
@@ -33,6 +33,10 @@ type segment struct {
 	entryBytes int64
 	// unchecked says that only the file's summary was read since Open.
 	unchecked atomic.Bool
+	// summarized says that Open has found a summary of all its frames. lost is why Open has gone by the summary
+	// alone (lost.go).
+	summarized bool
+	lost       error
 	// written is the offset at which the next frame goes. Everything before it is complete.
 	written atomic.Int64
 	// refs counts readers. A file that left the log is reused or closed only after refs has dropped
@@ -56,15 +60,19 @@ func parseSegmentName(name string) (id uint64, ok bool) {
 	return id, err == nil
 }
 
-// openFile opens a segment or a side file, and takes all of it as written.
-func (l *Log) openFile(path string, id uint64) (*segment, error) {
+// openFile opens a segment or a side file, and takes all of it as written. A damaged file comes back as lost.
+func (l *Log) openFile(path string, id uint64) (s *segment, err error) {
+	s = &segment{id: id, name: path, seed: seed(id), pages: &l.pages}
 	f, err := l.opts.FS.Open(path)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		s.f = f
+		s.size, err = f.Size()
 	}
-	s := &segment{id: id, name: path, f: f, seed: seed(id)}
-	if s.size, err = f.Size(); err != nil {
-		return nil, errors.Join(err, f.Close())
+	if err != nil {
+		s.lose(corrupt(path, 0, "%v", err))
+	}
+	if err != nil && !isDamage(err) {
+		return nil, err
 	}
 	s.written.Store(s.size)
 	return s, nil

@@ -69,8 +69,8 @@ func (l *Log) createSideFile(id uint64) (*sideWriter, error) {
 		return nil, err
 	}
 	return &sideWriter{
-		file: &segment{id: id, name: name, f: f, seed: seed(id), side: true}, summary: l.newSummary(), life: life,
-		frame: make([]byte, frameHeaderSize), sealed: encodeSegmentHeader(id, 0),
+		file:    &segment{id: id, name: name, f: f, seed: seed(id), side: true, pages: &l.pages},
+		summary: l.newSummary(), life: life, frame: make([]byte, frameHeaderSize), sealed: encodeSegmentHeader(id, 0),
 	}, nil
 }
 
@@ -178,8 +178,11 @@ func (l *Log) openSideFile(name string) (*segment, *summary, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	file.side = true
-	if sum := l.loadSummary(file); sum != nil {
+	if file.side = true; file.lost != nil {
+		l.noteDamagedFile(file.name, file.lost)
+		return file, l.newSummary(), nil
+	}
+	if sum := l.loadSummary(file); sum != nil && sum.endsIn(file) {
 		file.unchecked.Store(true)
 		return file, sum, nil
 	}
@@ -234,7 +237,8 @@ func (g *Group) prepend(parts []sidePart) {
 	if term, err := g.termLocked(base.Index); err != nil || term != base.Term {
 		g.log.opts.Logger.Warn("wal: a side file is missing or damaged; a group's log begins later",
 			"group", g.id, "first", g.mu.floor.Index+1, "was", base.Index+1)
-		base = g.mu.floor
+		g.log.damaged.CompareAndSwap(nil, &damagedFile{filepath.Join(g.log.opts.Dir, "*"+sideSuffix), g.log.opts.Now()})
+		base, g.mu.harmed = g.mu.floor, g.mu.floor.Index
 		g.recordBaseLocked()
 	}
 	g.forgetLocked(base.Index, base.Term)

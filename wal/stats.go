@@ -42,7 +42,7 @@ type Stats struct {
 	Segments  int
 	DiskBytes int64 // of the log's segments and side files, without SpareBytes
 	// SpareBytes is the size of the files outside the log: spares for reuse, the prepared next
-	// segment, and retired segments that still have readers.
+	// segment, and retired segments that wait for their deletion.
 	SpareBytes int64
 	// OverCap is the number of bytes by which the log exceeds Options.MaxDiskBytes. Side files count in
 	// whole segments, rounded down.
@@ -70,7 +70,7 @@ func (l *Log) Stats() Stats {
 	live := l.segs.snapshot()
 	c := &l.stats
 	s := Stats{
-		Segments: len(live), SpareBytes: l.keeper.bytes(), CacheBytes: l.cached.Load(),
+		Segments: len(live), SpareBytes: l.keeper.bytes() + l.keeper.retirer.bytes.Load(), CacheBytes: l.cached.Load(),
 		IndexBytes: l.index.bytes(), Frames: c.frames.Load(), Entries: c.entries.Load(),
 		Bytes: c.bytes.Load(),
 		Syncs: c.syncs.Load(), SyncTime: time.Duration(c.syncNanos.Load()), OverCap: l.overCap(),
@@ -92,11 +92,8 @@ func (l *Log) Stats() Stats {
 func (k *keeper) bytes() (n int64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for _, s := range slices.Concat(k.mu.ready, k.mu.waiting) {
+	for _, s := range k.mu.ready {
 		n += s.size
-	}
-	for range k.mu.retired {
-		n += k.size
 	}
 	if k.mu.next != nil {
 		n += k.size

@@ -135,8 +135,7 @@ func (s *summary) decode(b []byte, segmentSeed uint32) bool {
 	return !d.bad && len(d.rest) == 0
 }
 
-// loadSummary returns a file's stored summary, or nil if it has no usable one. The file must have the
-// summary's last frame, whose life is a random number. So the summary of another log never passes.
+// loadSummary returns the summary that is stored beside a file, or nil if there is no valid one.
 func (l *Log) loadSummary(seg *segment) *summary {
 	f, err := l.opts.FS.Open(seg.name + summarySuffix)
 	if err != nil {
@@ -148,17 +147,26 @@ func (l *Log) loadSummary(seg *segment) *summary {
 		return nil
 	}
 	b, s := make([]byte, size), l.newSummary()
-	if _, err := f.ReadAt(b, 0); err != nil || !s.decode(b, seg.seed) || s.end() > seg.size {
-		return nil
-	}
-	var header [frameHeaderSize]byte
-	if _, err := seg.f.ReadAt(header[:], s.lastOffset); err != nil {
-		return nil
-	}
-	if h, ok := decodeFrameHeader(header[:], s.lastOffset); !ok || h != s.last {
+	if _, err := f.ReadAt(b, 0); err != nil || !s.decode(b, seg.seed) {
 		return nil
 	}
 	return s
+}
+
+// endsIn reports whether a file has the summary's last frame. A frame's life is a random number, so the summary of
+// another log never passes.
+func (s *summary) endsIn(file *segment) bool {
+	h, ok := file.frameAt(s.lastOffset)
+	return ok && h == s.last && s.end() <= file.size
+}
+
+// frameAt returns the unchecked header of the frame at off, or false if none can be read there.
+func (s *segment) frameAt(off int64) (frameHeader, bool) {
+	var b [frameHeaderSize]byte
+	if _, err := s.f.ReadAt(b[:], off); err != nil {
+		return frameHeader{}, false
+	}
+	return decodeFrameHeader(b[:], off)
 }
 
 // storeSummary has the keeper write the summary of a full segment.
@@ -178,11 +186,14 @@ func (k *keeper) writeSummaries() {
 	k.mu.summaries = nil
 	k.mu.Unlock()
 	for seg, b := range all {
-		k.writeSummary(seg, b)
+		if k.writeSummary(seg, b); k.retirer.has(seg) { // it may have removed the summary too early
+			k.removeSummary(seg)
+		}
 	}
 }
 
 func (k *keeper) writeSummary(seg *segment, b []byte) {
+	seg.pages.note(seg, 0, seg.written.Load()) // not all frames are written past the page cache
 	f, err := k.fs.Create(seg.name + summarySuffix)
 	if err == nil {
 		_, err = f.WriteAt(b, 0)

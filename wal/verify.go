@@ -2,12 +2,8 @@ package wal
 
 import (
 	"context"
-	"errors"
 	"slices"
-	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/zankv/zankv/cdc/base/wait"
 )
@@ -24,6 +20,9 @@ func (g *Group) Settle(index uint64) {
 func (l *Log) verifyUnsettled() error {
 	for _, g := range l.groups.m {
 		for _, s := range g.mu.spans[g.spanAfterLocked(g.mu.settled):] {
+			if s.seg.lost != nil {
+				return s.seg.lost
+			}
 			if !s.seg.unchecked.Swap(false) {
 				continue
 			}
@@ -52,13 +51,10 @@ func (l *Log) Verify(ctx context.Context, bytesPerSecond int64) error {
 			continue
 		}
 		if err := eachFrame(s, pace); isDamage(err) {
-			l.noteDamagedFile(s, err)
+			l.noteDamagedFile(s.name, err)
 			for _, g := range l.Groups() {
 				g.readThrough(s)
 			}
-		}
-		if f, ok := s.f.(osFile); ok { // the page cache is better spent on the stores
-			_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
 		}
 		l.releaseSegment(s)
 		if err := ctx.Err(); err != nil {
@@ -85,18 +81,17 @@ func (g *Group) readThrough(file *segment) {
 	}
 }
 
-func isDamage(err error) bool { return errors.Is(err, ErrCorrupt) || errors.Is(err, syscall.EIO) }
-
 // noteDamage records that the group's entries in a file, up to index, can't be read, if err says so.
 func (g *Group) noteDamage(file *segment, index uint64, err error) {
 	if !isDamage(err) {
 		return
 	}
-	g.log.noteDamagedFile(file, err)
+	g.log.noteDamagedFile(file.name, err)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if from, to := g.spansInLocked(file); from < to {
 		g.mu.damaged = max(g.mu.damaged, min(index, g.mu.last))
+		g.mu.harmed = g.mu.damaged
 	}
 }
 
@@ -106,8 +101,15 @@ type damagedFile struct {
 	at   time.Time
 }
 
-func (l *Log) noteDamagedFile(s *segment, err error) {
-	if was := l.damaged.Swap(&damagedFile{s.name, l.opts.Now()}); was == nil || was.name != s.name {
-		l.opts.Logger.Error("wal: a file is damaged; the log can't be read across it", "file", s.name, "err", err)
+func (l *Log) noteDamagedFile(name string, err error) {
+	if was := l.damaged.Swap(&damagedFile{name, l.opts.Now()}); was == nil || was.name != name {
+		l.opts.Logger.Error("wal: a file is damaged; the log can't be read across it", "file", name, "err", err)
 	}
+}
+
+// BeginsAfterDamage reports whether the group's log was last shortened because of a damaged file, since Open.
+func (g *Group) BeginsAfterDamage() bool {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	return g.mu.harmed > 0 && g.mu.harmed <= g.mu.base
 }

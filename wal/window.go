@@ -11,6 +11,7 @@ type window struct {
 	buf   []byte
 	start int64 // offset of buf[0]
 	chunk int   // bytes to read at a time
+	read  int64 // bytes read so far
 	// allocate provides the buffers above largeBuffer. If it is nil, they are made at once.
 	allocate func(n int) ([]byte, error)
 }
@@ -32,9 +33,9 @@ func (w *window) has(off int64, n int) bool {
 
 // at returns n bytes at off, which must lie before end. The slice is valid until the next read of
 // the file.
-func (w *window) at(f File, name string, off int64, n int, end int64) ([]byte, error) {
+func (w *window) at(s *segment, off int64, n int, end int64) ([]byte, error) {
 	if !w.has(off, n) {
-		if err := w.load(f, name, off, n, end); err != nil {
+		if err := w.load(s, off, n, end); err != nil {
 			return nil, err
 		}
 	}
@@ -42,11 +43,15 @@ func (w *window) at(f File, name string, off int64, n int, end int64) ([]byte, e
 	return w.buf[p : p+n : p+n], nil
 }
 
-func (w *window) load(f File, name string, off int64, n int, end int64) error {
+func (w *window) load(s *segment, off int64, n int, end int64) error {
 	if off+int64(n) > end {
-		return corrupt(name, off, "%d bytes wanted, the segment ends at %d", n, end)
+		return corrupt(s.name, off, "%d bytes wanted, the segment ends at %d", n, end)
 	}
 	want := int(min(int64(max(n, w.chunk)), end-off))
+	var begun []byte // of the wanted bytes
+	if w.has(off, 1) {
+		begun = w.buf[off-w.start:]
+	}
 	if want <= largeBuffer {
 		w.empty()
 	}
@@ -54,14 +59,18 @@ func (w *window) load(f File, name string, off int64, n int, end int64) error {
 		return err
 	}
 	w.buf, w.start = w.buf[:want], off
-	got, err := f.ReadAt(w.buf, off)
+	kept := copy(w.buf, begun)
+	got, err := s.f.ReadAt(w.buf[kept:], off+int64(kept))
+	s.pages.note(s, off, int64(want))
+	w.read += int64(got)
+	got += kept
 	w.buf = w.buf[:got]
 	if got < n {
 		w.buf = w.buf[:0]
 		if err == nil || errors.Is(err, io.EOF) {
-			return corrupt(name, off, "%d bytes wanted, the file has %d", n, got)
+			return corrupt(s.name, off, "%d bytes wanted, the file has %d", n, got)
 		}
-		return fmt.Errorf("wal: read %d bytes at %d of %s: %w", n, off, name, err)
+		return fmt.Errorf("wal: read %d bytes at %d of %s: %w", n, off, s.name, err)
 	}
 	return nil
 }
