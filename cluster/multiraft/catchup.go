@@ -9,8 +9,8 @@ import (
 )
 
 // A follower that was away lacks entries that have left raft's memory. By default, raft would read
-// MaxInflightMsgs messages of MaxSizePerMsg for it at once, in each group. The loop would stand
-// still while it reads, memory would fill up, and the transport would drop most of the messages.
+// MaxInflightMsgs messages of MaxSizePerMsg for it at once, in each group. Memory would fill up,
+// and the transport would drop most of the messages.
 //
 // So the log is read only in answer to the follower that lacks entries. The bytes that a node
 // hasn't acknowledged yet are bounded over all its groups. A follower that gets no entries for the
@@ -21,6 +21,7 @@ import (
 // window counts the bytes from the log that one node was sent and hasn't acknowledged.
 type window struct {
 	bytes int64
+	ahead *readAhead
 	// asked and askedBefore count the groups in which the node was behind, in this tick and in the
 	// previous one.
 	asked, askedBefore int64
@@ -44,9 +45,12 @@ func (g *Group) sendingTo(replica uint64, f func()) {
 	g.sending = 0
 }
 
-// entriesToSend reads entries for the follower in Group.sending, as far as its window allows. It
-// may return none.
-func (g *Group) entriesToSend(lo, hi, maxSize uint64) ([]raftpb.Entry, error) {
+// entriesToSend returns entries for the follower in Group.sending, as far as its window allows and
+// they are in memory. It may return none.
+func (g *Group) entriesToSend(lo, hi uint64) ([]raftpb.Entry, error) {
+	if g.sending == 0 { // the leadership is handed over
+		return g.log.Cached(lo, hi, messageBytes)
+	}
 	if g.sending == everyone || g.nextOf(g.sending) != lo {
 		return nil, nil
 	}
@@ -66,8 +70,9 @@ func (g *Group) entriesToSend(lo, hi, maxSize uint64) ([]raftpb.Entry, error) {
 	if room <= 0 {
 		return nil, nil
 	}
-	entries, err := g.log.Entries(lo, hi, min(maxSize, uint64(room)))
-	if err != nil && g.log.Stats().DamagedIndex >= lo { // a snapshot replaces the damaged entries
+	follower := g.sending
+	entries, err := w.ahead.entries(g, lo, hi, uint64(min(messageBytes, room)), func() { g.sendMore(follower) })
+	if err != nil { // a snapshot replaces entries that can't be read
 		return nil, raft.ErrCompacted
 	}
 	for i := range entries {
@@ -75,7 +80,16 @@ func (g *Group) entriesToSend(lo, hi, maxSize uint64) ([]raftpb.Entry, error) {
 		a.bytes, w.bytes = a.bytes+n, w.bytes+n
 		a.last = entries[i].Index
 	}
-	return entries, err
+	return entries, nil
+}
+
+// sendMore makes raft ask again for the entries that it has wanted for a follower's last answer. Raft offers no other way
+// than another answer. This one has no context, so it confirms neither a read nor the lease.
+func (g *Group) sendMore(follower uint64) {
+	if g.known.Leading && !g.givenUp {
+		m := raftpb.Message{Type: raftpb.MsgHeartbeatResp, From: follower, To: g.cfg.Replica, Term: g.known.Term}
+		g.sendingTo(follower, func() { _ = g.raft.Step(m) })
+	}
 }
 
 func (g *Group) nextOf(replica uint64) (next uint64) {
@@ -101,7 +115,12 @@ func (g *Group) acknowledged(m *raftpb.Message) {
 	if keeper, ok := g.cfg.Machine.(LogKeeper); ok && !m.Reject {
 		keeper.Acknowledged(m.From, m.Index)
 	}
-	if a := g.arrears[m.From]; a != nil && !m.Reject && m.Index >= a.last {
+	a := g.arrears[m.From]
+	if a == nil || m.Reject {
+		return
+	}
+	g.node.window(g.cfg.Nodes[m.From]).ahead.release(g, m.Index)
+	if m.Index >= a.last {
 		g.freeWindow(m.From)
 	}
 }
@@ -120,12 +139,15 @@ func (g *Group) freeWindows() {
 		g.freeWindow(replica)
 	}
 	clear(g.arrears)
+	for _, w := range g.node.windows {
+		w.ahead.drop(g)
+	}
 }
 
 func (n *Node) window(to transport.NodeID) *window {
 	w := n.windows[to]
 	if w == nil {
-		w = &window{}
+		w = &window{ahead: n.newReadAhead()}
 		n.windows[to] = w
 	}
 	return w
@@ -135,5 +157,6 @@ func (n *Node) window(to transport.NodeID) *window {
 func (n *Node) tickWindows() {
 	for _, w := range n.windows {
 		w.askedBefore, w.asked = w.asked, 0
+		w.ahead.tick()
 	}
 }

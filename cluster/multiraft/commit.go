@@ -84,8 +84,8 @@ func (g *Group) commitDurable() {
 		return
 	}
 	// Until this round is written, the log may still have other entries at these indexes, of earlier terms.
-	// If the log can't be read, raft finds that out in the next round.
-	entries, err := g.log.Entries(g.handed+1, commit+1, committedBytes)
+	// Entries that aren't in memory come with a later round.
+	entries, err := g.log.Cached(g.handed+1, commit+1, committedBytes)
 	if err != nil || len(entries) == 0 || entries[len(entries)-1].Term != g.known.Term || changesConf(entries) {
 		return
 	}

@@ -38,6 +38,7 @@
 //  11. A node that is unfit to lead does so only while no fit voter can. unfit.go has the rules.
 //  12. A replica that lost its state, but not its log, keeps its promises and never leads.
 //     stateless.go has the argument.
+//  13. The loop neither reads nor deletes a file. Old entries come through a readAhead.
 //
 // # Concurrency
 //

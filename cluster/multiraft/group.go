@@ -68,6 +68,7 @@ type Group struct {
 	turn       turn
 	resigned   resignation
 	rest       rest
+	replay     replay
 	voteGrace  int64 // no vote is granted before this time of the Node's clock
 	asked      bool  // askIfGivenUp has asked once
 	reads      readIndexes
@@ -148,7 +149,7 @@ func (g *Group) startRaft() error {
 		HeartbeatTick:             n.opts.HeartbeatTicks,
 		Storage:                   &storage{group: g, log: g.log, confState: cfg.ConfState, applied: cfg.Applied, machine: cfg.Machine},
 		Applied:                   cfg.Applied,
-		MaxSizePerMsg:             1 << 20,
+		MaxSizePerMsg:             messageBytes,
 		MaxCommittedSizePerReady:  committedBytes,
 		MaxInflightMsgs:           64,
 		CheckQuorum:               true,
@@ -162,7 +163,7 @@ func (g *Group) startRaft() error {
 	}
 	g.raft, g.handed, g.durable = r, cfg.Applied, durable{}
 	g.reported.Store(cfg.Applied)
-	g.settled = r.BasicStatus().Commit
+	g.settled, g.replay = r.BasicStatus().Commit, replay{lastChange: g.log.LastIndex()}
 	return nil
 }
 
@@ -325,9 +326,11 @@ func (g *Group) stepSnapshot(m raftpb.Message, dir string) {
 }
 
 func (g *Group) discardDir(dir string) {
-	if err := os.RemoveAll(dir); err != nil {
-		g.node.opts.Logger.Warn("can't remove a snapshot that isn't needed", "dir", dir, "error", err)
-	}
+	g.node.tasks.Go(func() {
+		if err := os.RemoveAll(dir); err != nil {
+			g.node.opts.Logger.Warn("can't remove a snapshot that isn't needed", "dir", dir, "error", err)
+		}
+	})
 }
 
 // noteLeadership tells the state machine when the term, the leader or this replica's role has
@@ -362,7 +365,10 @@ func (g *Group) collect() bool {
 	if g.held != nil || !g.raft.HasReady() {
 		return false
 	}
-	g.ready = g.raft.Ready()
+	g.replay.waits = false
+	if g.ready = g.raft.Ready(); changesConf(g.ready.Entries) {
+		g.replay.lastChange = g.ready.Entries[len(g.ready.Entries)-1].Index
+	}
 	g.noteLeadership()
 	g.assign(g.ready.Entries)
 	if !g.known.Leading {
@@ -417,6 +423,7 @@ func (g *Group) finish() {
 	g.settled = max(g.settled, g.ready.Commit)
 	g.raft.Advance(g.ready)
 	g.ready = raft.Ready{}
+	g.resumeCampaign()
 	if g.rejoin != nil {
 		g.maybeRejoined()
 	}

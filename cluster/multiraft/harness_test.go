@@ -571,7 +571,8 @@ func during(ticks int, check func()) {
 // disk: the files only have to outlast a Node, not the machine.
 type faultFS struct {
 	wal.FS
-	mu struct {
+	readTakes atomic.Int64 // a time.Duration
+	mu        struct {
 		sync.Mutex
 		fail    error
 		lose    bool          // writes have no effect
@@ -593,6 +594,11 @@ func (f *faultFS) wrap(file wal.File, err error) (wal.File, error) {
 		return nil, err
 	}
 	return &faultFile{File: file, fs: f}, nil
+}
+
+func (f *faultFile) ReadAt(p []byte, off int64) (int, error) {
+	time.Sleep(time.Duration(f.fs.readTakes.Load()))
+	return f.File.ReadAt(p, off)
 }
 
 func (f *faultFile) WriteAt(p []byte, off int64) (int, error) {

@@ -88,9 +88,13 @@ func (n *Node) runRound(tick bool) error {
 	}
 	n.flush()
 	for _, g := range n.working {
-		if g.held == nil && g.raft.HasReady() {
+		if g.held == nil && !g.replay.waits && g.raft.HasReady() {
 			n.include(g)
 		}
+	}
+	n.replays.maybeRead()
+	for _, w := range n.windows {
+		w.ahead.maybeRead()
 	}
 	if len(n.round) > 0 {
 		n.poke()
@@ -102,6 +106,7 @@ func (n *Node) tick() {
 	n.ticks++
 	n.sendExtents()
 	n.tickWindows()
+	n.replays.tick()
 	n.groups.RLock()
 	defer n.groups.RUnlock()
 	n.resign()

@@ -162,7 +162,8 @@ type Node struct {
 	// extentUpdates are the extents of other nodes' logs, to be written in the next round (witness.go).
 	extentUpdates []wal.Update
 	windows       map[transport.NodeID]*window
-	toldUnfit     Unfit // the reasons that the other nodes were told last
+	replays       *readAhead // for the state machines
+	toldUnfit     Unfit      // the reasons that the other nodes were told last
 	toldStrained  bool
 }
 
@@ -175,7 +176,7 @@ func New(opts Options) *Node {
 		others:  make(map[transport.NodeID]*witness),
 		windows: make(map[transport.NodeID]*window),
 	}
-	n.clock = newClock()
+	n.clock, n.replays = newClock(), n.newReadAhead()
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	n.groups.byID = make(map[uint64]*Group)
 	return n
@@ -216,6 +217,7 @@ func (n *Node) Remove(id uint64) error {
 			g.lease.drop()
 			g.reads.fail()
 			g.freeWindows()
+			n.replays.drop(g)
 			g.changes.begin(0)
 			g.endHandover(ErrNotLeader)
 			n.untrack(g, g.cfg.Nodes)

@@ -1,6 +1,9 @@
 package multiraft
 
 import (
+	"fmt"
+	"math"
+
 	"go.etcd.io/etcd/raft/v3"
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
@@ -24,11 +27,61 @@ func (s *storage) InitialState() (raftpb.HardState, raftpb.ConfState, error) {
 	return hard, s.confState, nil
 }
 
+// Entries implements raft.Storage without reading a file, so it may return none. Raft calls it for three purposes,
+// which their size limits tell apart.
 func (s *storage) Entries(lo, hi, maxSize uint64) ([]raftpb.Entry, error) {
-	if s.group.sending != 0 {
-		return s.group.entriesToSend(lo, hi, maxSize)
+	switch maxSize {
+	case messageBytes:
+		return s.group.entriesToSend(lo, hi)
+	case committedBytes:
+		return s.entriesToApply(lo, hi), nil
 	}
-	return s.log.Entries(lo, hi, maxSize)
+	return s.entriesBeforeCampaign(lo, hi), nil
+}
+
+// messageBytes bounds the entries in one message. A single entry may exceed it.
+const messageBytes = 1 << 20
+
+// replay is the state of a group whose committed entries have left the log's cache, as after a start.
+type replay struct {
+	// waits says that the last Ready lacked them. campaigns says that a campaign has to wait for them.
+	waits, campaigns bool
+	// lastChange is an index after which no entry of the log changes the configuration.
+	lastChange uint64
+}
+
+func (s *storage) entriesToApply(lo, hi uint64) []raftpb.Entry {
+	g := s.group
+	entries, err := g.node.replays.entries(g, lo, hi, committedBytes, func() {})
+	if err != nil {
+		g.node.fail(fmt.Errorf("multiraft: group %d: read committed entry %d: %w", g.cfg.ID, lo, err))
+	}
+	g.replay.waits = len(entries) == 0
+	g.node.replays.release(g, lo+uint64(len(entries))-1)
+	return entries
+}
+
+// entriesBeforeCampaign returns the unapplied entries, of which raft needs only the types. It must not campaign if one
+// changes the configuration (members.go). While that is unknown, the answer says that one does.
+func (s *storage) entriesBeforeCampaign(lo, hi uint64) []raftpb.Entry {
+	if entries, _ := s.log.Cached(lo, hi, math.MaxUint64); len(entries) > 0 {
+		return entries
+	}
+	if lo > s.group.replay.lastChange {
+		return make([]raftpb.Entry, hi-lo)
+	}
+	s.group.replay.campaigns = true
+	return []raftpb.Entry{{Type: raftpb.EntryConfChange}}
+}
+
+// resumeCampaign begins the campaign that has waited for committed entries, unless a leader has appeared.
+func (g *Group) resumeCampaign() {
+	if !g.replay.campaigns || g.replay.waits {
+		return
+	}
+	if g.replay.campaigns = false; g.known.Leader == raft.None && g.rejoin == nil {
+		_ = g.raft.Campaign() // raft refuses only if the replica may not campaign
+	}
 }
 
 // Term implements raft.Storage. A follower that is still at the base took its configuration from
