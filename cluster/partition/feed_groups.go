@@ -8,14 +8,14 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/wal"
 )
 
 // groupFeed implements command.Feed. It reads applied rows only, so one change of groups is in flight
 // at a time (flights.groups). Other commands go on meanwhile.
 type groupFeed struct{ eval *evaluator }
 
-// groupBytes ends a delivery when its events have this size in the log. That bounds the reply, and
-// the time for which the replica's goroutine reads.
+// groupBytes ends a delivery when its events have this size in the log. That bounds the reply.
 const groupBytes = 1 << 20
 
 // Ends implements command.Feed.
@@ -30,7 +30,7 @@ func (f groupFeed) Has(p event.Position) bool {
 	return err == nil && term == p.Term && p.Index <= f.eval.applier.store.State().Applied.Index
 }
 
-// Events implements command.Feed.
+// Events implements command.Feed. It returns errOldEvents if the events aren't in memory.
 func (f groupFeed) Events(from uint64, visit func(event.Position) bool) error {
 	// The log may begin later than from, but only with entries that aren't events.
 	first := f.eval.log.FirstIndex()
@@ -41,11 +41,20 @@ func (f groupFeed) Events(from uint64, visit func(event.Position) bool) error {
 	if from <= before.Index {
 		return command.ErrCompacted
 	}
-	reader := f.eval.log.NewReader(max(from, first))
+	from = max(from, first)
+	if cached, _ := f.eval.log.Cached(from, last.Index+1, 0); len(cached) == 0 && from <= last.Index {
+		return f.eval.oldEvents.visit(from, visit)
+	}
+	return visitEvents(f.eval.log, from, last.Index, visit)
+}
+
+// visitEvents visits the events from one index to another, inclusive, until they have groupBytes.
+func visitEvents(log *wal.Group, from, last uint64, visit func(event.Position) bool) error {
+	reader := log.NewReader(from)
 	defer reader.Close()
 	var ev event.Event
-	for size := 0; reader.Index() <= last.Index; {
-		entries, err := reader.Next(last.Index)
+	for size := 0; reader.Index() <= last; {
+		entries, err := reader.Next(last)
 		if errors.Is(err, raft.ErrCompacted) {
 			return command.ErrCompacted
 		}

@@ -45,8 +45,10 @@ func (r *laneReads) release() {
 	}
 }
 
-// loading reports whether the lane waits for rows, or for a script's cursor.
-func (l *lane) loading() bool { return l.reads != nil && l.reads.loading || l.cursors.wanted != nil }
+// loading reports whether the lane waits for rows, for a script's cursor, or for old events.
+func (l *lane) loading() bool {
+	return l.reads != nil && l.reads.loading || l.cursors.wanted != nil || l.awaitsEvents
+}
 
 // keepsRank reports whether later writers must wait while a request's rows are loaded. Most requests count as
 // arriving after that: otherwise all writers of one large collection would wait for each other's reads.

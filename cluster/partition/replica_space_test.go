@@ -21,6 +21,7 @@ func TestFullDisks(t *testing.T) {
 		const own = "MISCONF the disk of /data is full"
 		c := newCluster(t, 3, func(o *Options) { o.DiskFull = func() string { return own } })
 		c.do("mset", "a", "1", "b", "2", "c", "3")
+		c.do("rpush", "jobs", "1", "2")
 		check := func(when string, cases ...string) {
 			t.Helper()
 			for i := 0; i < len(cases); i += 2 {
@@ -31,13 +32,20 @@ func TestFullDisks(t *testing.T) {
 		}
 		const refused = "-" + own + "\r\n"
 		c.fillDisks(multiraft.SpaceLow, c.members...)
-		check("the disks are full", "get a", "$1\r\n1\r\n", "set a 2", refused, "append a 2", refused, "eval return(1) 1 a", refused, "del a", ":1\r\n", "get a", "$-1\r\n")
+		check("the disks are full", "get a", "$1\r\n1\r\n", "set a 2", refused, "append a 2", refused, "del a", ":1\r\n", "get a", "$-1\r\n")
+		check("scripts on full disks",
+			"eval return(redis.pcall('set','a',1)) 0", refused,
+			"eval return(redis.call('llen','jobs')) 0", ":2\r\n",
+			"eval return(redis.call('rpush','active',redis.call('lpop','jobs'))) 0", ":1\r\n",
+			"eval return(redis.call('del','jobs','active')) 0", ":2\r\n")
 		testkit.Eventually(t, "a transaction that writes is refused", func() bool {
 			tx := exec("get b", "set b 3")
 			c.leader().submit(tx)
 			return string(tx.Reply.Buf) == refused
 		})
 		c.fillDisks(multiraft.SpaceNone, c.members...)
+		check("scripts without any space",
+			"eval return(redis.pcall('del','b')) 0", refused, "eval return(redis.call('exists','b')) 0", ":1\r\n")
 		check("nothing is left", "get b", "$1\r\n2\r\n", "set b 3", refused, "del b", refused)
 		c.fillDisks(multiraft.SpaceEnough, c.members...)
 		check("there is space again", "set b 3", "+OK\r\n", "get b", "$1\r\n3\r\n")

@@ -24,6 +24,7 @@ type scripts struct {
 	req     *command.Request // the request that is evaluated
 	sent    int              // bytes of the messages that it has published
 	ran     time.Duration    // all scripts so far
+	wrote   bool             // the running script has called a command that writes
 	page    command.Reply
 	cursors *laneCursors
 	tracer
@@ -80,6 +81,7 @@ func (s *scripts) revertible(reply *command.Reply, run func() error) error {
 	touched := eval.touches.savepoint(b)
 	s.declare(eval.ctx.Spec, eval.ctx.Args)
 	began := eval.opts.Clock()
+	s.wrote = false
 	err := run()
 	s.ran += eval.opts.Clock().Sub(began)
 	switch {
@@ -130,7 +132,11 @@ func (s *scripts) Run(spec *command.Spec, args [][]byte, reply *command.Reply) e
 		return nil
 	case !landed:
 		return errAlone
+	case !s.wrote && needsMore(eval.group.Space(), spec): // as in Redis, a script that has begun to write may finish
+		reply.Error(eval.spaceText())
+		return nil
 	}
+	s.wrote = s.wrote || spec.Flags&(command.Write|command.MayWrite) == command.Write
 	s.noteReads(spec, args)
 	eval.tx.command = spec.Name
 	var err error

@@ -192,7 +192,7 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 	case (ld.role.SyncerOnly || ld.fence == FenceRefuses) && needsOpen(req, flags):
 		ld.refuseClient(l, req)
 		return
-	case ld.lacksSpace(flags):
+	case flags&command.Write != 0 && lacksSpace(ld.group.Space(), req):
 		ld.refuseForSpace(l, req)
 		return
 	}
@@ -221,6 +221,8 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 	case l.loading():
 		if l.cursors.wanted != nil {
 			ld.fetchCursor(l)
+		} else if l.awaitsEvents {
+			ld.evaluator.oldEvents.load(ld, l)
 		}
 		req.Reply.Rewind(0)
 		l.postpone(req)

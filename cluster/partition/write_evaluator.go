@@ -31,6 +31,8 @@ type evaluator struct {
 	walks   walks
 	random  rand.PCG
 	lookups lookups // of the current request
+
+	oldEvents oldEvents
 }
 
 // memo is what evaluations remember during one term. It is replaced as a whole when the term ends.
@@ -95,7 +97,8 @@ func (eval *evaluator) evaluate(l *lane, req *command.Request, b *batch) (*comma
 	c, err := eval.run(l, req, b)
 	eval.touches.end()
 	miss := eval.applier.store.Miss() // Emit can't return its own
-	if miss == nil && errors.Is(err, errForeignCursor) {
+	l.awaitsEvents = errors.Is(err, errOldEvents)
+	if miss == nil && (l.awaitsEvents || errors.Is(err, errForeignCursor)) {
 		miss = err
 	}
 	if miss != nil {

@@ -38,8 +38,9 @@ type lane struct {
 	reads *laneReads // nil until rows are loaded for it (preload_lane.go)
 	task  *task      // set if the lane's only request isn't a client's command
 
-	traced  traced
-	cursors laneCursors
+	traced       traced
+	cursors      laneCursors
+	awaitsEvents bool // see errOldEvents
 	// arrived is when a client's lane was submitted. It is zero for a task.
 	arrived time.Time
 }
