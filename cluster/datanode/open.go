@@ -46,10 +46,6 @@ func (n *Node) openDataDir(ctx context.Context) (err error) {
 	if err := durable.MkdirAll(o.DataDir); err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
-	if o.LogSegmentBytes == 0 {
-		_, size := o.DiskSpace(o.DataDir)
-		o.LogSegmentBytes = disk.SegmentBytesFor(size)
-	}
 	if n.lock, err = datadir.Lock(o.DataDir); err != nil {
 		return err
 	}
@@ -94,19 +90,21 @@ func (n *Node) openAuth() (err error) {
 // openRaft recovers the log, and makes the raft loop with the parts that judge the disk and the clock for it.
 func (n *Node) openRaft() (err error) {
 	o := &n.opts
+	volumes := disk.FindVolumes(o.DataDir, o.DiskSpace, o.DiskReserveBytes)
+	o.LogSegmentBytes = cmp.Or(o.LogSegmentBytes, volumes.SegmentBytes())
 	n.log, n.rejoin, err = lifecycle.OpenLog(lifecycle.LogOptions{
 		ID: n.id, DataDir: o.DataDir, Meta: n.known, Logger: o.Logger,
 		WAL: wal.Options{
 			SegmentBytes: o.LogSegmentBytes, CacheBytes: o.Memory.LogCache, IndexBytes: o.Memory.LogIndex,
-			Logger: o.Logger, FS: o.LogFS,
+			Logger: o.Logger, FS: o.LogFS, FreeBytes: volumes.LackingForStart(o.LogSegmentBytes),
 		},
 	})
 	if err != nil {
 		return err
 	}
 	n.space = disk.OpenSpace(disk.SpaceOptions{
-		DataDir: o.DataDir, Log: n.log, Logger: o.Logger, DiskSpace: o.DiskSpace,
-		DiskReserveBytes: o.DiskReserveBytes, LogDiskBytes: o.LogDiskBytes, LogSegmentBytes: o.LogSegmentBytes,
+		Volumes: volumes, Log: n.log, Logger: o.Logger,
+		LogDiskBytes: o.LogDiskBytes, LogSegmentBytes: o.LogSegmentBytes,
 		LogFiles: o.logFiles(), LogIndexBytes: o.Memory.LogIndex, NodesInProcess: o.NodesInProcess,
 	})
 	n.transport = n.newTransport()

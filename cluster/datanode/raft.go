@@ -1,6 +1,7 @@
 package datanode
 
 import (
+	"path/filepath"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/secure"
@@ -35,6 +36,7 @@ func (n *Node) newTransport() *transport.Transport {
 	link := transport.Options{
 		Self: transport.NodeID(n.id), Cluster: o.ClusterID, Listener: n.auth.Rules.Listener(o.Listeners.Raft),
 		Resolve: n.raftAddress, Dial: o.Dial, Logger: o.Logger, LogSyncs: n.logSyncs, QueueBytes: o.Memory.Queue,
+		Claim:  func(dir string, bytes uint64) error { return n.space.Claim(filepath.Base(filepath.Dir(dir)), bytes) },
 		Answer: func(question []byte) ([]byte, error) { return n.front.ReadPoints(question) },
 	}
 	o.Snapshots.configure(&link, o.DataDir, n.known.TLSModes)

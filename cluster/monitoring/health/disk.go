@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/bytesize"
@@ -37,6 +38,41 @@ func (d *Pace) conditions(p *Picture) []Finding {
 			Action: "compare zankv_wal_sync_seconds of the nodes; give data_dir a faster disk, or one of its own"}}
 	}
 	return nil
+}
+
+// diskSpace reports a lack of space. A node has each finding once, even if both of its disks have the cause.
+func diskSpace(p *Picture) []Finding {
+	all := p.Disk.conditions(p)
+	for _, f := range p.LogDisk.conditions(p) {
+		if !slices.ContainsFunc(all, func(other Finding) bool { return other.Code == f.Code }) {
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
+func (d *Disk) conditions(p *Picture) []Finding {
+	f := Finding{Code: DiskLow, Severity: Warning, Node: p.Node,
+		Reason: fmt.Sprintf("%s of %s are free on the disk of %s, directory %s",
+			bytesize.Text(d.Free), bytesize.Text(d.Size), p.node(p.Node), d.Folder),
+		Action: "free space, enlarge the disk or delete keys. The log gives up its space by itself before writes " +
+			"are refused"}
+	switch {
+	case d.WritesNeed > 0:
+		f.Code, f.Severity = DiskFull, Critical
+		f.Reason += ": clients can read and delete, but not write until " + bytesize.Text(d.WritesNeed) + " are free"
+	case d.Unreadable:
+		f.Code, f.Fails = NotChecked, true
+		f.Reason = "the free space of " + p.node(p.Node) + " is not checked: its file system doesn't tell it"
+		f.Action = "check that data_dir and its wal exist and are mounted, and check their disks (dmesg)"
+	case d.Refused.Bytes > 0:
+		f.Reason += fmt.Sprintf(": a copy of %s needs %s, and the log can't free enough",
+			d.Refused.Partition, bytesize.Text(d.Refused.Bytes))
+		f.Action = "free space or enlarge the disk. The copy then begins by itself"
+	case d.Size == 0 || !d.Low():
+		return nil
+	}
+	return []Finding{f}
 }
 
 // retentionCut reports a log that drops entries because the disk is short of space.

@@ -49,7 +49,7 @@ func conditions(p *Picture) (all []Finding) {
 	all = append(all, lateBackups(p)...)
 	all = append(all, unfinishedRestores(p)...)
 	all = append(all, imports(p)...)
-	all = append(all, p.Disk.conditions(p)...)
+	all = append(all, diskSpace(p)...)
 	all = append(all, p.Pace.conditions(p)...)
 	all = append(all, slowNode(p)...)
 	all = append(all, cutLines(p)...)
@@ -162,33 +162,8 @@ func (f *Follower) condition(r *Replica, p *Picture) (Finding, bool) {
 	case f.Entries > 0 && (f.Bytes > behindBytes || f.Age > behindAfter*p.Election):
 		return Finding{Code: ReplicaBehind, Severity: Warning, Partition: r.Partition, Node: f.Node, patience: patienceBehind,
 			Reason: fmt.Sprintf("the replica of %s on %s is %s behind: it lacks %s", r.Partition, p.node(f.Node), f.Age.Round(time.Second), lacks),
-			Action: "a replica that was down catches up by itself. If the lag grows, its disk or network is too " +
-				"slow for the writes"}, true
+			Action: "a replica that was down catches up by itself, unless its node reports disk-low. If the lag " +
+				"grows, its disk or network is too slow for the writes"}, true
 	}
 	return Finding{}, false
-}
-
-func (d *Disk) conditions(p *Picture) []Finding {
-	if d.Unreadable {
-		return []Finding{{Code: NotChecked, Severity: Warning, Fails: true, Node: p.Node,
-			Reason: "the free space of " + p.node(p.Node) + " is not checked: its file system doesn't tell it",
-			Action: "check that data_dir exists and is mounted, and check its disk (dmesg)"}}
-	}
-	if d.Size == 0 {
-		return nil
-	}
-	f := Finding{Node: p.Node, Reason: fmt.Sprintf("%s of %s are free on the disk of %s, directory %s",
-		bytesize.Text(d.Free), bytesize.Text(d.Size), p.node(p.Node), d.Folder),
-		Action: "free space, enlarge the disk or delete keys. The log gives up its space by itself before writes " +
-			"are refused"}
-	switch {
-	case d.Free < d.Full():
-		f.Code, f.Severity = DiskFull, Critical
-		f.Reason += ": clients can read and delete, but not write"
-	case d.Free < d.LowBelow():
-		f.Code, f.Severity = DiskLow, Warning
-	default:
-		return nil
-	}
-	return []Finding{f}
 }

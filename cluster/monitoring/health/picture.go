@@ -38,7 +38,7 @@ type Picture struct {
 	LateBackups     []LateBackup
 	Restores        []Restore
 	Imports         []Import // of the namespaces whose first partition is led here
-	Disk            Disk
+	Disk, LogDisk   Disk     // usually the same
 	Etcd            Etcd
 	Clock           Clock
 	Pace            Pace
@@ -120,14 +120,23 @@ func (n Node) name() string {
 	return fmt.Sprintf("node %d (%s)", n.ID, n.Address)
 }
 
-// Disk is the file system of the data folder.
+// Disk is the file system of the data directory, or of the log.
 type Disk struct {
 	Folder     string
 	Free, Size uint64
 	// Reserve is the space that should stay free. 0 means a seventh of the disk, at most 50 GiB.
 	Reserve uint64
-	// Unreadable means that the node has tried to read the sizes, and failed.
+	// Unreadable means that the node has tried to read the sizes, and failed. They are older then, or 0.
 	Unreadable bool
+	// WritesNeed is the free space at which writes are taken again, or 0 if they aren't refused.
+	WritesNeed uint64
+	Refused    RefusedCopy
+}
+
+// RefusedCopy is a snapshot, or a copy for a growth, that a disk has no room for. The zero value is none.
+type RefusedCopy struct {
+	Partition string
+	Bytes     uint64
 }
 
 const (

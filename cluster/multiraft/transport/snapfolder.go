@@ -1,11 +1,15 @@
 package transport
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 // restOf returns the folder for what is left of a transfer into dir.
@@ -71,19 +75,37 @@ func (rc *receiver) link() {
 	}
 }
 
-// room checks that the missing bytes fit on the disk at this moment. If the disk fills up later, a
-// write fails.
-func (rc *receiver) room() error {
-	var need uint64
+// missingBytes returns the size of the parts that the directory lacks.
+func (rc *receiver) missingBytes() (n uint64) {
 	for _, f := range rc.files {
-		need += uint64(f.size)
+		n += uint64(f.size)
 		if info, err := os.Lstat(rc.path(f)); err == nil {
-			need -= uint64(min(info.Size(), f.size))
+			n -= uint64(min(info.Size(), f.size))
 		}
 	}
-	free, ok := freeBytes(rc.dir)
-	if ok && need > free {
-		return refusef(StatusDiskFull, "the snapshot needs %d bytes, and %d are free in %s", need, free, filepath.Dir(rc.dir))
+	return n
+}
+
+// claimSpace claims the missing bytes until releaseSpace. If the disk fills up all the same, a write fails.
+func (rc *receiver) claimSpace() error {
+	claim := rc.t.opts.Claim
+	if claim == nil {
+		return nil
+	}
+	if err := claim(rc.dir, rc.missingBytes()); err != nil {
+		return refusef(StatusDiskFull, "%v", err)
+	}
+	ctx, cancel := context.WithCancel(rc.ctx)
+	var renewing sync.WaitGroup
+	renewing.Go(func() {
+		for wait.For(ctx, time.Second) == nil {
+			_ = claim(rc.dir, rc.missingBytes())
+		}
+		_ = claim(rc.dir, 0)
+	})
+	rc.releaseSpace = func() {
+		cancel()
+		renewing.Wait()
 	}
 	return nil
 }

@@ -42,6 +42,8 @@ type receiver struct {
 	// result, so that the sender's next transfer finds a free one.
 	free func()
 	wmu  sync.Mutex // guards writes to conn: results and working frames come from two goroutines
+
+	releaseSpace func() // nil without a claim
 }
 
 // handleSnapshot receives one snapshot, starting after the hello.
@@ -83,6 +85,9 @@ func (rc *receiver) run() error {
 	err := rc.answer()
 	if err == nil {
 		kind, err = frameResult, rc.receive()
+	}
+	if rc.releaseSpace != nil {
+		rc.releaseSpace()
 	}
 	if err != nil {
 		rc.leave(err)
@@ -162,7 +167,7 @@ func (rc *receiver) answer() error {
 	if rc.offer != nil {
 		rc.link()
 	}
-	if err := rc.room(); err != nil {
+	if err := rc.claimSpace(); err != nil {
 		return err
 	}
 	if rc.offer != nil {

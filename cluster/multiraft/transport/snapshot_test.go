@@ -300,7 +300,13 @@ func TestSnapshotReasons(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n, parent := newTestNet(), t.TempDir()
-			startNode(t, n, 2, func(_ *Options, node *testNode) {
+			startNode(t, n, 2, func(o *Options, node *testNode) {
+				o.Claim = func(_ string, bytes uint64) error {
+					if bytes > 1<<30 {
+						return fmt.Errorf("no room for %d bytes", bytes)
+					}
+					return nil
+				}
 				node.begin = func(SnapshotHeader) (string, bool, error) { return c.begin(parent) }
 				node.finish = func(SnapshotHeader, string) error { return c.finish }
 			})

@@ -68,6 +68,9 @@ type Options struct {
 	// "". dir is the snapshot's folder. The file's content must never change once it is complete.
 	// nil means that there are no such files.
 	Stored func(dir, name string) (path string)
+	// Claim is told how many bytes an incoming snapshot's directory still needs: at first, every second, and 0 at
+	// the end. An error of the first call refuses the snapshot, and no call follows. It may be nil.
+	Claim func(dir string, bytes uint64) error
 	// Rsync makes rsync fetch snapshots, between nodes that both have it set. nil sends the files
 	// over the transport's own connection.
 	Rsync *Rsync

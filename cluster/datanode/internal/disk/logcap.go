@@ -2,7 +2,6 @@ package disk
 
 import (
 	"cmp"
-	"math/bits"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -25,6 +24,10 @@ const (
 	leastSegmentBytes, mostSegmentBytes = 1 << 20, 64 << 20
 	spareSegments, leastSegments        = 3, 2
 
+	// The log frees the space that writes need when it has been lacking for urgentLooks: a file that is being removed is
+	// neither the log's nor free for a moment. It gives up more only after calmLooks, because the shortage may pass.
+	urgentLooks, calmLooks = int(time.Second / spaceEvery), int(30 * time.Second / spaceEvery)
+
 	// cutShown is how long a cut for lack of space is reported.
 	cutShown = time.Minute
 	// While the disk is full, changed stores are compacted every compactEvery. The rows of a deleted
@@ -33,25 +36,17 @@ const (
 	compactAfter = 30 * time.Second
 )
 
-// SegmentBytesFor returns the size of the log's files on a disk. It is a power of two, so that it rarely
-// changes between starts.
-func SegmentBytesFor(diskSize uint64) int64 {
-	if diskSize == 0 {
-		return mostSegmentBytes
-	}
-	return 1 << (bits.Len64(min(max(diskSize/segmentShare, leastSegmentBytes), mostSegmentBytes)) - 1)
-}
-
 // logCap is the log's cap on disk space.
 type logCap struct {
-	bytes       atomic.Int64
-	reclaimable atomic.Int64
-	cut         atomic.Pointer[logCut] // the latest one
+	bytes atomic.Int64
+	cut   atomic.Pointer[logCut] // the latest one
 
-	// rooms has the free space plus that of the log at the last looks of Run, which owns it. The largest counts:
-	// a file that is being removed is neither the log's nor free for a moment.
-	rooms [10]int64
-	looks int
+	// These have figures of the last looks of Run, which owns them. The largest counts. A room is the free space plus
+	// that of the log, without the claims.
+	urgentRooms [urgentLooks]int64
+	calmRooms   [calmLooks]int64
+	sizes       [calmLooks]uint64
+	looks       int
 }
 
 // logCut is a moment at which the log was over a cap that the free space had lowered.
@@ -62,15 +57,16 @@ type logCut struct {
 
 // next returns the cap after a look at the disk and the log, and whether the free space has lowered it.
 // The log leaves half as much again as writes need.
-func (c *logCap) next(o *SpaceOptions, d *health.Disk, log *wal.Stats) (bytes int64, lowered bool) {
-	if d.Size == 0 {
-		return cmp.Or(o.LogDiskBytes, unknownDiskBytes), false
+func (c *logCap) next(o *SpaceOptions, d health.Disk, log *wal.Stats, claimed uint64) (bytes int64, lowered bool) {
+	if d.Unreadable {
+		return cmp.Or(c.bytes.Load(), o.LogDiskBytes, max(unknownDiskBytes, log.DiskBytes)), false
 	}
-	c.rooms[c.looks%len(c.rooms)] = log.DiskBytes + log.SpareBytes + int64(d.Free)
+	room := log.DiskBytes + log.SpareBytes + int64(d.Free) - int64(claimed) - spareSegments*o.LogSegmentBytes
+	c.urgentRooms[c.looks%urgentLooks], c.calmRooms[c.looks%calmLooks], c.sizes[c.looks%calmLooks] = room, room, d.Size
 	c.looks++
-	room, least := slices.Max(c.rooms[:])-spareSegments*o.LogSegmentBytes, leastSegments*o.LogSegmentBytes
-	wanted := cmp.Or(o.LogDiskBytes, max(defaultCap(o, d, log, room), least))
-	room -= int64(d.Full() + d.Full()/2)
+	room, least := slices.Max(c.urgentRooms[:])-int64(d.Full()+d.Full()/2), leastSegments*o.LogSegmentBytes
+	d.Size = slices.Max(c.sizes[:])
+	wanted := cmp.Or(o.LogDiskBytes, max(defaultCap(o, &d, log, slices.Max(c.calmRooms[:])), least))
 	return min(wanted, max(room, least)), room < wanted
 }
 
@@ -88,9 +84,6 @@ func defaultCap(o *SpaceOptions, d *health.Disk, log *wal.Stats, room int64) int
 	return bytes
 }
 
-// Reclaimable returns the space that the log gives up if the stores need it.
-func (s *Space) Reclaimable() uint64 { return uint64(s.logCap.reclaimable.Load()) }
-
 // LogCutTo returns the cap if the free space has cut the log lately, or else 0.
 func (s *Space) LogCutTo() uint64 {
 	if cut := s.logCap.cut.Load(); cut != nil && time.Since(cut.at) < cutShown {
@@ -99,20 +92,24 @@ func (s *Space) LogCutTo() uint64 {
 	return 0
 }
 
-// fitLog gives the log its cap.
-func (s *Space) fitLog(d *health.Disk) {
+// fitLog gives the log its cap. spaceState describes the results.
+func (s *Space) fitLog(d *health.Disk, claimed uint64) (reclaimable, yieldable uint64) {
 	log := s.o.Log.Stats()
-	bytes, lowered := s.logCap.next(&s.o, d, &log)
+	bytes, lowered := s.logCap.next(&s.o, *d, &log, claimed)
 	s.logCap.bytes.Store(bytes)
 	s.o.Log.SetMaxDiskBytes(bytes)
-	reclaimable := int64(0)
+	if lowered && log.DiskBytes > bytes {
+		s.noteCut(d, bytes)
+	}
+	least := leastSegments * s.o.LogSegmentBytes
 	if s.o.LogDiskBytes == 0 && d.Size > 0 {
-		reclaimable = log.DiskBytes - max(int64(d.LowBelow())/crowdedShare, leastSegments*s.o.LogSegmentBytes)
+		reclaimable = uint64(max(log.DiskBytes-max(int64(d.LowBelow())/crowdedShare, least), 0))
 	}
-	s.logCap.reclaimable.Store(max(reclaimable, 0))
-	if !lowered || log.DiskBytes <= bytes {
-		return
-	}
+	return reclaimable, uint64(max(log.DiskBytes+log.SpareBytes-least-spareSegments*s.o.LogSegmentBytes, 0))
+}
+
+// noteCut reports that the free space has lowered the cap below the log's size.
+func (s *Space) noteCut(d *health.Disk, bytes int64) {
 	known := s.LogCutTo() != 0
 	s.logCap.cut.Store(&logCut{at: time.Now(), to: bytes})
 	if !known {

@@ -22,9 +22,37 @@ func TestCapOfTheLog(t *testing.T) {
 	} {
 		c.o.LogSegmentBytes = 64 << 20
 		disk := health.Disk{Size: 1000 << 30, Free: uint64(c.free << 30)}
-		got, cut := new(logCap).next(&c.o, &disk, &wal.Stats{DiskBytes: 10 << 30, LeastIndexBytes: c.index << 20})
+		got, cut := new(logCap).next(&c.o, disk, &wal.Stats{DiskBytes: 10 << 30, LeastIndexBytes: c.index << 20}, 0)
 		if got>>30 != c.want || cut {
 			t.Errorf("%s: got %d GiB, cut %t; want %d", name, got>>30, cut, c.want)
+		}
+	}
+}
+
+func TestCapAfterOddMeasurements(t *testing.T) {
+	o, log := &SpaceOptions{LogSegmentBytes: 64 << 20}, &wal.Stats{DiskBytes: 250 << 30}
+	usual, full := health.Disk{Size: 1000 << 30, Free: 200 << 30}, health.Disk{Size: 1000 << 30}
+	var c logCap
+	for _, step := range []struct {
+		what          string
+		disk          health.Disk
+		looks         int
+		claimed, want int64 // GiB
+	}{
+		{"the usual disk", usual, 1, 0, 250},
+		{"no answer", health.Disk{Unreadable: true}, 2 * calmLooks, 0, 250},
+		{"a wrong size", health.Disk{Size: 1 << 30}, 1, 0, 250},
+		{"full for two seconds", full, 2 * urgentLooks, 0, 234},
+		{"full for long", full, calmLooks, 0, 187},
+		{"free again", usual, 1, 0, 250},
+		{"a copy is coming", usual, urgentLooks, 300, 134},
+	} {
+		for range step.looks {
+			bytes, _ := c.next(o, step.disk, log, uint64(step.claimed<<30))
+			c.bytes.Store(bytes)
+		}
+		if got := c.bytes.Load() >> 30; got != step.want {
+			t.Errorf("%s: got %d GiB, want %d", step.what, got, step.want)
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
-	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/partition/logshare"
 	"github.com/zankv/zankv/wal"
@@ -27,7 +26,7 @@ const (
 	// After a start, the old segments are read at verifyBytesPerSecond.
 	verifyBytesPerSecond = 16 << 20
 	// After failedCompactions in a row, the partitions get no shares, so that nothing has to be copied.
-	failedCompactions = 3
+	failedCompactions = 10
 )
 
 // Repairs are the node's replicas that are rebuilt or rejoin their groups.
@@ -79,7 +78,8 @@ func (k *LogKeeper) Run(ctx context.Context) error {
 	return group.Wait()
 }
 
-// share divides the log's space among the replicas. A full disk has no room for side files.
+// share divides the log's space among the replicas. Their shares may have to be copied to a side file, one
+// segment at a time, so they are small while a segment hardly fits.
 func (k *LogKeeper) share(rate float64) {
 	var holds []*partition.LogHolds
 	var demands []*logshare.Demand
@@ -89,8 +89,12 @@ func (k *LogKeeper) share(rate float64) {
 		}
 	}
 	log := logshare.Log{Rate: rate}
-	if k.Space.Now() == multiraft.SpaceEnough && k.failures.Load() < failedCompactions {
-		log.Space = max(k.Space.logCap.bytes.Load()-k.Space.o.LogSegmentBytes, 0)
+	segment := k.Space.o.LogSegmentBytes
+	if k.failures.Load() < failedCompactions {
+		log.Space = max(k.Space.logCap.bytes.Load()-segment, 0)
+	}
+	if d := k.Space.LogDisk(); d.Size > 0 && int64(d.Free) < 2*segment {
+		log.Space = min(log.Space, max(int64(d.Free)/2, segment/4))
 	}
 	shares := logshare.Divide(log, demands)
 	for i, h := range holds {

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"math"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/zankv/zankv/cluster/monitoring/health"
@@ -25,65 +24,66 @@ const (
 
 // SpaceOptions configures a Space.
 type SpaceOptions struct {
-	DataDir string
+	Volumes Volumes
 	Log     *wal.Log
 	Logger  *slog.Logger
 	// LogFiles and LogIndexBytes are the descriptors and the memory for the log; 0 means no limit.
 	LogFiles, LogIndexBytes int64
 	// datanode.Options describes the rest.
-	DiskSpace                                       func(dir string) (free, size uint64)
-	DiskReserveBytes, LogDiskBytes, LogSegmentBytes int64
-	NodesInProcess                                  int
+	LogDiskBytes, LogSegmentBytes int64
+	NodesInProcess                int
 }
 
-// Space is the state of the data folder's disk, as it decides what may be written.
+// Space knows the free space of the node's file systems, what the log could give up, and what copies have claimed. It
+// decides what may be written.
 type Space struct {
 	o      SpaceOptions
 	last   atomic.Pointer[spaceState]
 	logCap logCap
+	claims claims
 	statfs calls
 }
 
 // OpenSpace reads the free space, and gives the log its cap.
 func OpenSpace(o SpaceOptions) *Space {
 	s := &Space{o: o}
+	s.last.Store(&spaceState{Volumes: o.Volumes})
 	s.lookAtSpace()
 	return s
 }
 
+// spaceState is the result of one look at the disks.
 type spaceState struct {
-	disk    health.Disk
-	space   multiraft.Space
-	refusal string
+	Volumes
+	dataSpace, logSpace multiraft.Space
+	// On the data directory's disk, the log gives up reclaimable bytes before the disk is low, and yieldable bytes
+	// before it is full.
+	reclaimable, yieldable uint64
 }
 
 // Now returns the latest verdict.
-func (s *Space) Now() multiraft.Space { return s.last.Load().space }
-
-// Refusal returns the reply to a write that the disk has no space for, or "".
-func (s *Space) Refusal() string { return s.last.Load().refusal }
-
-// Disk returns the latest state of the data folder's file system; zero if it can't be read. It never
-// waits.
-func (s *Space) Disk() health.Disk { return s.last.Load().disk }
-
-func (s *Space) askDisk() health.Disk {
-	var free, size uint64
-	s.statfs.do(func() { free, size = s.o.DiskSpace(s.o.DataDir) })
-	if size == 0 {
-		return health.Disk{Unreadable: true}
-	}
-	return health.Disk{Folder: s.o.DataDir, Free: free, Size: size, Reserve: uint64(s.o.DiskReserveBytes)}
+func (s *Space) Now() multiraft.Space {
+	now := s.last.Load()
+	return max(now.dataSpace, now.logSpace)
 }
 
-// Statfs is the default of datanode.Options.DiskSpace.
-func Statfs(dir string) (free, size uint64) {
-	var s syscall.Statfs_t
-	if err := syscall.Statfs(dir, &s); err != nil {
-		return 0, 0
+// Refusal returns the reply to a write that a disk has no space for, or "".
+func (s *Space) Refusal() string {
+	now := s.last.Load()
+	for _, d := range []*health.Disk{&now.data, &now.log} {
+		if d.WritesNeed > 0 {
+			return fmt.Sprintf("MISCONF the disk of %s is full: %d MiB are free, and writes need %d MiB "+
+				"(see disk_reserve_bytes)", d.Folder, d.Free>>20, (d.WritesNeed+1<<20-1)>>20)
+		}
 	}
-	return s.Bavail * uint64(s.Bsize), s.Blocks * uint64(s.Bsize)
+	return ""
 }
+
+// Disk returns the latest state of the data directory's file system. Its size is 0 if it could never be read.
+func (s *Space) Disk() health.Disk { return s.last.Load().data }
+
+// LogDisk is Disk for the log's directory.
+func (s *Space) LogDisk() health.Disk { return s.last.Load().log }
 
 // Run reads the free space until ctx ends.
 func (s *Space) Run(ctx context.Context) error {
@@ -100,39 +100,50 @@ func (s *Space) Run(ctx context.Context) error {
 }
 
 func (s *Space) lookAtSpace() {
-	disk, was := s.askDisk(), s.last.Load()
-	s.fitLog(&disk)
-	before := multiraft.SpaceEnough
-	if was != nil {
-		before = was.space
+	now := *s.last.Load()
+	s.statfs.do(now.measure)
+	var claimed uint64
+	claimed, now.data.Refused = s.claims.review()
+	if now.dataSpace = s.judge(&now.data, now.dataSpace); now.apart {
+		now.logSpace = s.judge(&now.log, now.logSpace)
+		s.fitLog(&now.log, 0)
+	} else {
+		now.reclaimable, now.yieldable = s.fitLog(&now.data, claimed)
+		now.log = now.data
 	}
-	now := &spaceState{disk: disk, space: spaceOf(&disk, before)}
-	if now.space != multiraft.SpaceEnough {
-		now.refusal = fmt.Sprintf("MISCONF the disk of %s is full: %d MiB are free, and writes need %d MiB (see disk_reserve_bytes)",
-			disk.Folder, disk.Free>>20, disk.Full()>>20)
-	}
-	s.last.Store(now)
-	switch {
-	case now.space == before:
-	case now.space == multiraft.SpaceEnough:
-		s.o.Logger.Info("the disk has space again: clients can write", "folder", disk.Folder, "free_bytes", disk.Free)
-	default:
-		s.o.Logger.Error("the disk is full: writes are refused until there is space",
-			"folder", disk.Folder, "free_bytes", disk.Free, "needed_bytes", disk.Full(),
-			"deletes", now.space == multiraft.SpaceLow)
-	}
+	s.last.Store(&now)
 }
 
-// spaceOf returns what may be written to a disk. A shortage ends an eighth above its threshold, so
-// that a disk near it doesn't change its state all the time.
+// judge returns what may be written to a disk, and notes a refusal in it.
+func (s *Space) judge(d *health.Disk, before multiraft.Space) multiraft.Space {
+	space := spaceOf(d, before)
+	if d.WritesNeed = 0; space != multiraft.SpaceEnough {
+		d.WritesNeed = endOfShortage(d.Full())
+	}
+	switch space {
+	case before:
+	case multiraft.SpaceEnough:
+		s.o.Logger.Info("the disk has space again: clients can write", "folder", d.Folder, "free_bytes", d.Free)
+	default:
+		s.o.Logger.Error("the disk is full: writes are refused until there is space",
+			"folder", d.Folder, "free_bytes", d.Free, "needed_bytes", d.WritesNeed,
+			"deletes", space == multiraft.SpaceLow)
+	}
+	return space
+}
+
+// endOfShortage lies above the threshold, so that a disk near it doesn't change its state all the time.
+func endOfShortage(threshold uint64) uint64 { return threshold + threshold/8 }
+
+// spaceOf returns what may be written to a disk.
 func spaceOf(d *health.Disk, before multiraft.Space) multiraft.Space {
 	full := d.Full()
 	none := min(full/2, lastBytes)
 	if before >= multiraft.SpaceLow {
-		full += full / 8
+		full = endOfShortage(full)
 	}
 	if before == multiraft.SpaceNone {
-		none += none / 8
+		none = endOfShortage(none)
 	}
 	switch {
 	case d.Size == 0 || d.Free >= full:
@@ -146,16 +157,22 @@ func spaceOf(d *health.Disk, before multiraft.Space) multiraft.Space {
 // HasRoom reports whether the data folder's disk is far from full, so that a file that isn't needed for
 // long may grow.
 func (s *Space) HasRoom() bool {
-	d := s.Disk()
-	return d.Free > 2*d.Full()
+	now := s.last.Load()
+	return now.dataSpace == multiraft.SpaceEnough && now.data.Free+now.yieldable > 2*now.data.Full()
 }
+
+// Reclaimable returns the space that the log gives up if the stores need it.
+func (s *Space) Reclaimable() uint64 { return s.last.Load().reclaimable }
 
 // Room returns the free bytes above those that deletes need. So a node that refuses writes can still
 // compact what its clients delete.
-func (s *Space) Room() uint64 {
-	disk := s.Disk()
-	if disk.Size == 0 {
-		return math.MaxUint64
+func (s *Space) Room() uint64 { return s.last.Load().room(0) }
+
+// room is Room with so many more bytes free.
+func (s *spaceState) room(more uint64) uint64 {
+	if s.data.Size == 0 {
+		return math.MaxInt64
 	}
-	return disk.Free - min(disk.Free, disk.Full()/2, lastBytes)
+	free := s.data.Free + more
+	return free - min(free, s.data.Full()/2, lastBytes)
 }

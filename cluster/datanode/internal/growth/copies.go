@@ -10,6 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cluster/datanode/internal/datadir"
+	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
@@ -67,6 +68,13 @@ func (c *copies) tend(*meta.View) (again time.Duration) {
 // keep makes sure that a replica is being copied.
 func (c *copies) keep(h replicas.Held, partitions uint32) {
 	state := h.Growth().Copies()
+	left := uint64(float64(storedBytes(h)) * (1 - state.Progress))
+	if state.Complete {
+		left = 0
+	}
+	if errors.Is(c.o.Space.Claim(h.Name(), left), disk.ErrLogGivesWay) && state.Partitions == 0 {
+		return
+	}
 	if state.Partitions != 0 && !c.o.Space.HasRoom() {
 		state.Err = errNoRoom
 	}
@@ -80,6 +88,12 @@ func (c *copies) keep(h replicas.Held, partitions uint32) {
 	c.o.Logger.Warn("the copy of a partition for a growth has failed, and will begin again",
 		"partition", h.Name(), "err", errors.Join(state.Err, c.delete(h, partitions)))
 	c.note(h, failure{time.Now(), state.Err})
+}
+
+// storedBytes returns the size of a replica's store, or 0 if it is closed.
+func storedBytes(h replicas.Held) uint64 {
+	m, _ := h.EngineMetrics()
+	return m.DiskBytes + m.MemtableBytes
 }
 
 func (c *copies) folders(h replicas.Held) func(uint32) string {

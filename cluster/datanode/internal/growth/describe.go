@@ -44,10 +44,7 @@ func (s *Service) describe(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Service) describeReplica(g *nodeapi.Growth, h replicas.Held, partitions uint32) {
-	one := nodeapi.Copy{Partition: h.Name()}
-	if m, ok := h.EngineMetrics(); ok {
-		one.Bytes = m.DiskBytes + m.MemtableBytes
-	}
+	one := nodeapi.Copy{Partition: h.Name(), Bytes: storedBytes(h)}
 	if state := h.Growth().Copies(); state.Partitions == partitions {
 		one.Progress, one.Complete = state.Progress, state.Complete
 	}

@@ -235,7 +235,7 @@ func (m *Health) Look(ctx context.Context) *health.Picture {
 		Node: uint64(m.o.Self.ID), Now: time.Now(), Election: m.o.Raft.ElectionTimeout(), Disk: m.o.Space.Disk(),
 		Etcd: *m.etcd.Load(), Lag: m.o.Fitness.State().Lag, Cut: m.o.Fitness.State().Cut,
 	}
-	p.Pace, p.LogCutTo = m.o.Latency.Now(), m.o.Space.LogCutTo()
+	p.Pace, p.LogCutTo, p.LogDisk = m.o.Latency.Now(), m.o.Space.LogCutTo(), m.o.Space.LogDisk()
 	log := m.o.Log.Stats()
 	p.LogDamaged, p.LogDamagedAt = log.DamagedFile, log.DamagedAt
 	p.ClientsRefused = m.o.Front.LackedMemory()

@@ -22,6 +22,8 @@ var (
 	clusterUnserved = metric.Desc("cluster_partitions_without_node", "Partitions without a replica on a live node")
 	diskFree        = metric.Desc("disk_free_bytes", "Free space on the disk of the data directory")
 	diskSize        = metric.Desc("disk_size_bytes", "Size of the disk of the data directory")
+	logDiskFree     = metric.Desc("wal_disk_free_bytes", "Free space on the disk of the WAL")
+	logDiskSize     = metric.Desc("wal_disk_size_bytes", "Size of the disk of the WAL")
 	etcdUp          = metric.Desc("etcd_up", "1 if etcd answers")
 	etcdSize        = metric.Desc("etcd_size_bytes", "Size of etcd's database")
 	etcdQuota       = metric.Desc("etcd_quota_bytes", "Size at which etcd takes no more writes")
@@ -32,6 +34,10 @@ func (m *Health) collectDisk(out metric.Scrape) {
 	if disk := m.last.Load().picture.Disk; disk.Size > 0 {
 		out.Gauge(diskFree, float64(disk.Free))
 		out.Gauge(diskSize, float64(disk.Size))
+	}
+	if disk := m.last.Load().picture.LogDisk; disk.Size > 0 {
+		out.Gauge(logDiskFree, float64(disk.Free))
+		out.Gauge(logDiskSize, float64(disk.Size))
 	}
 }
 
