@@ -83,6 +83,7 @@ type Reader struct {
 	last       event.Stamp    // stamp of the last returned event, or the start of the first stream
 	reached    event.Position // position up to which all events came: last's or a bookmark's
 	begun      bool           // last and reached are known
+	extent     Extent
 	conn       *connection[feedpb.SubscribeResponse]
 	search     search
 	item       Item
@@ -234,6 +235,7 @@ func (r *Reader) begin(b *feedpb.Base) error {
 	}
 	if !r.begun {
 		r.last, r.reached, r.begun = *st, st.Position, true
+		r.extent = Extent{Oldest: b.Oldest.GetIndex(), Start: st.Position.Index, Last: b.LastIndex, Bytes: b.LogBytes}
 		return nil
 	}
 	r.last.History = st.History

@@ -43,6 +43,8 @@ type Error struct {
 	// Grown is set for Mismatch if the namespace has grown since the position: the time of that, in ns since 1970.
 	Grown int64
 	What  string
+	// Damaged is set for Compacted if a damaged file has cost the position.
+	Damaged bool
 }
 
 func (e *Error) Error() string { return e.What }
@@ -56,7 +58,7 @@ var kinds = map[Kind]codes.Code{
 func (e *Error) GRPCStatus() *status.Status {
 	st := status.New(kinds[e.Kind], e.What)
 	detail := &feedpb.Problem{Kind: feedpb.Problem_Kind(e.Kind), Oldest: feedpb.PositionOf(e.Oldest), Addresses: e.Addresses, Applied: e.Applied, History: uint64(e.History)}
-	detail.Grown = e.Grown
+	detail.Grown, detail.Damaged = e.Grown, e.Damaged
 	if with, err := st.WithDetails(detail); err == nil {
 		return with
 	}
@@ -73,16 +75,21 @@ func fromStatus(err error) (*Error, bool) {
 		if p, ok := detail.(*feedpb.Problem); ok && kinds[Kind(p.Kind)] != 0 {
 			return &Error{
 				Kind: Kind(p.Kind), Oldest: p.Oldest.Event(), Addresses: p.Addresses, Applied: p.Applied, History: event.History(p.History), What: st.Message(),
-				Grown: p.Grown,
+				Grown: p.Grown, Damaged: p.Damaged,
 			}, true
 		}
 	}
 	return nil, false
 }
 
-func compacted(name string, wanted string, oldest event.Position) *Error {
-	return &Error{Kind: Compacted, Oldest: oldest,
-		What: fmt.Sprintf("feed %s: %s was compacted away on every replica; what follows %s is the oldest left: start after it, or take a snapshot first", name, wanted, oldest)}
+func compacted(name, wanted string, oldest event.Position, afterDamage bool) *Error {
+	cause := "was compacted away on every replica"
+	if afterDamage {
+		cause = "was lost with a damaged file of the log, and no other replica has it"
+	}
+	return &Error{Kind: Compacted, Oldest: oldest, Damaged: afterDamage, What: fmt.Sprintf(
+		"feed %s: %s %s; what follows %s is the oldest left: start after it, or take a snapshot first",
+		name, wanted, cause, oldest)}
 }
 
 func elsewhere(name, wanted string, oldest event.Position, addresses []string) *Error {

@@ -16,6 +16,7 @@ type From struct {
 	known    bool          // chain is known
 	history  event.History // history of position; zero if it isn't known
 	time     int64
+	marks    uint32 // of a stretch that ends at position
 }
 
 type fromKind uint8
@@ -26,6 +27,7 @@ const (
 	fromAfter
 	fromAt
 	fromTime
+	fromStretch
 )
 
 // Earliest begins with the oldest event that any replica retains.
@@ -77,8 +79,9 @@ func ParseFrom(s string) (From, error) {
 
 func (f From) fill(req *feedpb.SubscribeRequest) {
 	switch f.kind {
-	case fromEarliest:
+	case fromEarliest, fromStretch:
 		req.From = &feedpb.SubscribeRequest_Earliest{Earliest: true}
+		req.StretchMarks, req.StretchEnd = f.marks, f.position.Index
 	case fromLatest:
 		req.From = &feedpb.SubscribeRequest_Latest{Latest: true}
 	case fromAfter:

@@ -31,6 +31,11 @@ type State struct {
 	Growth *event.Growth
 	// History is the history of all these positions; zero if it has no id yet.
 	History event.History
+	// Bytes is the size of the log's entries. SpreadBytes is that of the full files over which they are spread, among
+	// those of other partitions. Both may be 0.
+	Bytes, SpreadBytes uint64
+	// AfterDamage says that a damaged file has cost the entries before Oldest.
+	AfterDamage bool
 }
 
 // Source is the feed's interface to a replica of a partition. Its methods may be called from any

@@ -23,7 +23,8 @@ func (s *subscription) start(ctx context.Context, st State) (c *logScanner, want
 	}
 	switch from := s.req.From.(type) {
 	case *feedpb.SubscribeRequest_Earliest:
-		return s.scanFrom(st, st.Oldest), want, nil
+		c, err = s.startStretch(st)
+		return c, want, err
 	case *feedpb.SubscribeRequest_Latest:
 		return s.scanFrom(st, st.Head), want, nil
 	case *feedpb.SubscribeRequest_After:
@@ -180,7 +181,7 @@ func (s *subscription) missingError(ctx context.Context, st State, wanted string
 		have = silent
 	}
 	if len(have) == 0 {
-		return compacted(s.name(), wanted, oldest)
+		return compacted(s.name(), wanted, oldest, st.AfterDamage)
 	}
 	return elsewhere(s.name(), wanted, oldest, have)
 }

@@ -61,6 +61,7 @@ func (s *subscription) serve(ctx context.Context) error {
 		return err
 	}
 	c.unchained, s.began = s.req.Checksums, time.Now()
+	st.Applied.Index = s.stretchEnd(&st)
 	for {
 		if err := s.copy(ctx, c, want, st.Applied.Index); err != nil {
 			return err
@@ -90,7 +91,7 @@ func (s *subscription) sendBase(c *logScanner, st State) error {
 	return s.send(&feedpb.SubscribeResponse{Body: &feedpb.SubscribeResponse_Base{Base: &feedpb.Base{
 		Cluster: c.stamp.Cluster, Namespace: c.stamp.Namespace, Partition: c.stamp.Partition,
 		Prev: feedpb.PositionOf(c.stamp.Position), PrevChain: c.stamp.Chain[:], Names: c.names, Oldest: feedpb.PositionOf(st.Oldest.LastEvent),
-		History: uint64(c.stamp.History),
+		History: uint64(c.stamp.History), LastIndex: st.Head.LastEvent.Index, LogBytes: st.Bytes,
 	}}})
 }
 

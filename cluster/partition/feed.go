@@ -20,3 +20,8 @@ func (r *Replica) FirstIndex() uint64 { return r.log.FirstIndex() }
 
 // NewLogReader reads the log from an index on. The caller must not read above Applied.
 func (r *Replica) NewLogReader(from uint64) *wal.Reader { return r.log.NewReader(from) }
+
+// LogTail describes all entries in the log. afterDamage says that a damaged file has cost those before them.
+func (r *Replica) LogTail() (tail wal.Tail, afterDamage bool) {
+	return r.log.Tail(0), r.log.BeginsAfterDamage()
+}

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"sort"
@@ -60,6 +61,7 @@ type retainer struct {
 	// lastUnblocked is the last time at which the cap didn't wait for uncommitted entries.
 	lastUnblocked time.Time
 	reads         backgroundReads
+	marked        uint64 // see markEachSegment
 }
 
 // retain truncates entries that nobody needs, and flushes the store when the log waits for that.
@@ -94,7 +96,7 @@ func (rt *retainer) retain(now time.Time) error {
 	for _, h := range demand.Holds {
 		state.Positions = append(state.Positions, h.Index)
 	}
-	if err := rt.trim(state); err != nil {
+	if err := errors.Join(rt.trim(state), rt.markEachSegment()); err != nil {
 		return fmt.Errorf("partition %s: retention: %w", rt.name, err)
 	}
 	rt.holds.snapshotBelow.Store(rt.snapshotBelow(state))
@@ -217,6 +219,17 @@ func (rt *retainer) markFrom(index uint64) (found uint64, err error) {
 		return ok
 	})
 	return found, err
+}
+
+// markEachSegment gives a quiet partition a chain mark for each segment with entries of it. A reader begins at a mark,
+// and would otherwise search many files for a recent event.
+func (rt *retainer) markEachSegment() error {
+	applied := rt.applier.store.State().Applied.Index
+	if rt.marked = cmp.Or(rt.marked, applied); rt.marked == applied || rt.log.Tail(rt.marked).Behind == 0 {
+		return nil
+	}
+	rt.marked = applied
+	return rt.markIfApplied(applied)
 }
 
 // markIfApplied makes a chain mark at index if that is the applied one.

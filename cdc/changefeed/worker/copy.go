@@ -237,6 +237,9 @@ func (a *attempt) rejoin(cause error) error {
 		from = a.at.From
 	}
 	lost := fmt.Sprintf("the log no longer has what follows %s", from)
+	if problem, ok := errors.AsType[*feed.Error](cause); ok && problem.Damaged {
+		lost += ", because a file was damaged"
+	}
 	if a.w.spec.Archive != "" && a.w.o.OpenArchive != nil {
 		a.w.setLost(lost + ": it is read from the archive " + changefeed.ListedURI(a.w.spec.Archive))
 		if moved, err := a.readArchive(); err != nil || moved {

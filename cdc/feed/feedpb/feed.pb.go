@@ -161,7 +161,11 @@ type SubscribeRequest struct {
 	// The server may compress each batch's records. Releases before 1.2.0 ignore this field and the next.
 	Compress bool `protobuf:"varint,11,opt,name=compress,proto3" json:"compress,omitempty"`
 	// The server may send each batch with a checksum in place of the chain, which saves it hashing the events.
-	Checksums     bool `protobuf:"varint,12,opt,name=checksums,proto3" json:"checksums,omitempty"`
+	Checksums bool `protobuf:"varint,12,opt,name=checksums,proto3" json:"checksums,omitempty"`
+	// With earliest, these ask for one stretch of the log. It ends with the entry at stretch_end, or at the log's end if that
+	// is 0, and reaches so many chain marks back. A short log is one stretch. Releases before 1.4.0 send the whole log.
+	StretchMarks  uint32 `protobuf:"varint,13,opt,name=stretch_marks,json=stretchMarks,proto3" json:"stretch_marks,omitempty"`
+	StretchEnd    uint64 `protobuf:"varint,14,opt,name=stretch_end,json=stretchEnd,proto3" json:"stretch_end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -295,6 +299,20 @@ func (x *SubscribeRequest) GetChecksums() bool {
 		return x.Checksums
 	}
 	return false
+}
+
+func (x *SubscribeRequest) GetStretchMarks() uint32 {
+	if x != nil {
+		return x.StretchMarks
+	}
+	return 0
+}
+
+func (x *SubscribeRequest) GetStretchEnd() uint64 {
+	if x != nil {
+		return x.StretchEnd
+	}
+	return 0
 }
 
 type isSubscribeRequest_From interface {
@@ -517,6 +535,8 @@ type Base struct {
 	Names         []string               `protobuf:"bytes,6,rep,name=names,proto3" json:"names,omitempty"`                          // cluster ids by number; number 0 is empty. Events may assign more.
 	Oldest        *Position              `protobuf:"bytes,7,opt,name=oldest,proto3" json:"oldest,omitempty"`                        // the event before the oldest one retained here
 	History       uint64                 `protobuf:"fixed64,8,opt,name=history,proto3" json:"history,omitempty"`
+	LastIndex     uint64                 `protobuf:"varint,9,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"` // of the last event here; 0 in releases before 1.4.0
+	LogBytes      uint64                 `protobuf:"varint,10,opt,name=log_bytes,json=logBytes,proto3" json:"log_bytes,omitempty"`   // size of the retained entries
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -603,6 +623,20 @@ func (x *Base) GetOldest() *Position {
 func (x *Base) GetHistory() uint64 {
 	if x != nil {
 		return x.History
+	}
+	return 0
+}
+
+func (x *Base) GetLastIndex() uint64 {
+	if x != nil {
+		return x.LastIndex
+	}
+	return 0
+}
+
+func (x *Base) GetLogBytes() uint64 {
+	if x != nil {
+		return x.LogBytes
 	}
 	return 0
 }
@@ -2223,6 +2257,7 @@ type Problem struct {
 	Applied       uint64                 `protobuf:"varint,4,opt,name=applied,proto3" json:"applied,omitempty"`
 	History       uint64                 `protobuf:"fixed64,5,opt,name=history,proto3" json:"history,omitempty"` // set in MISMATCH: this partition's history
 	Grown         int64                  `protobuf:"fixed64,6,opt,name=grown,proto3" json:"grown,omitempty"`     // set in MISMATCH if the position is from before a growth: its time, ns since 1970
+	Damaged       bool                   `protobuf:"varint,7,opt,name=damaged,proto3" json:"damaged,omitempty"`  // set in COMPACTED if a damaged file has cost the position
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2299,6 +2334,13 @@ func (x *Problem) GetGrown() int64 {
 	return 0
 }
 
+func (x *Problem) GetDamaged() bool {
+	if x != nil {
+		return x.Damaged
+	}
+	return false
+}
+
 var File_feed_proto protoreflect.FileDescriptor
 
 const file_feed_proto_rawDesc = "" +
@@ -2307,7 +2349,7 @@ const file_feed_proto_rawDesc = "" +
 	"feed.proto\x12\rzankv.feed.v1\"4\n" +
 	"\bPosition\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\x87\x03\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\xcd\x03\n" +
 	"\x10SubscribeRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x1c\n" +
@@ -2321,7 +2363,10 @@ const file_feed_proto_rawDesc = "" +
 	"\ahistory\x18\n" +
 	" \x01(\x06R\ahistory\x12\x1a\n" +
 	"\bcompress\x18\v \x01(\bR\bcompress\x12\x1c\n" +
-	"\tchecksums\x18\f \x01(\bR\tchecksumsB\x06\n" +
+	"\tchecksums\x18\f \x01(\bR\tchecksums\x12#\n" +
+	"\rstretch_marks\x18\r \x01(\rR\fstretchMarks\x12\x1f\n" +
+	"\vstretch_end\x18\x0e \x01(\x04R\n" +
+	"stretchEndB\x06\n" +
 	"\x04from\"m\n" +
 	"\x06Resume\x123\n" +
 	"\bposition\x18\x01 \x01(\v2\x17.zankv.feed.v1.PositionR\bposition\x12\x14\n" +
@@ -2332,7 +2377,7 @@ const file_feed_proto_rawDesc = "" +
 	"\x05batch\x18\x02 \x01(\v2\x14.zankv.feed.v1.BatchH\x00R\x05batch\x125\n" +
 	"\bbookmark\x18\x03 \x01(\v2\x17.zankv.feed.v1.BookmarkH\x00R\bbookmark\x12&\n" +
 	"\x03end\x18\x04 \x01(\v2\x12.zankv.feed.v1.EndH\x00R\x03endB\x06\n" +
-	"\x04body\"\x89\x02\n" +
+	"\x04body\"\xc5\x02\n" +
 	"\x04Base\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1c\n" +
@@ -2342,7 +2387,11 @@ const file_feed_proto_rawDesc = "" +
 	"prev_chain\x18\x05 \x01(\fR\tprevChain\x12\x14\n" +
 	"\x05names\x18\x06 \x03(\tR\x05names\x12/\n" +
 	"\x06oldest\x18\a \x01(\v2\x17.zankv.feed.v1.PositionR\x06oldest\x12\x18\n" +
-	"\ahistory\x18\b \x01(\x06R\ahistory\"\xcf\x01\n" +
+	"\ahistory\x18\b \x01(\x06R\ahistory\x12\x1d\n" +
+	"\n" +
+	"last_index\x18\t \x01(\x04R\tlastIndex\x12\x1b\n" +
+	"\tlog_bytes\x18\n" +
+	" \x01(\x04R\blogBytes\"\xcf\x01\n" +
 	"\x05Batch\x12\x18\n" +
 	"\arecords\x18\x01 \x01(\fR\arecords\x12\x14\n" +
 	"\x05chain\x18\x02 \x01(\fR\x05chain\x12\x14\n" +
@@ -2498,14 +2547,15 @@ const file_feed_proto_rawDesc = "" +
 	" \x01(\x06R\ahistory\x12\x1c\n" +
 	"\aleft_ms\x18\v \x01(\x03H\x00R\x06leftMs\x88\x01\x01B\n" +
 	"\n" +
-	"\b_left_ms\"\xac\x02\n" +
+	"\b_left_ms\"\xc6\x02\n" +
 	"\aProblem\x12/\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1b.zankv.feed.v1.Problem.KindR\x04kind\x12/\n" +
 	"\x06oldest\x18\x02 \x01(\v2\x17.zankv.feed.v1.PositionR\x06oldest\x12\x1c\n" +
 	"\taddresses\x18\x03 \x03(\tR\taddresses\x12\x18\n" +
 	"\aapplied\x18\x04 \x01(\x04R\aapplied\x12\x18\n" +
 	"\ahistory\x18\x05 \x01(\x06R\ahistory\x12\x14\n" +
-	"\x05grown\x18\x06 \x01(\x10R\x05grown\"W\n" +
+	"\x05grown\x18\x06 \x01(\x10R\x05grown\x12\x18\n" +
+	"\adamaged\x18\a \x01(\bR\adamaged\"W\n" +
 	"\x04Kind\x12\v\n" +
 	"\aINVALID\x10\x00\x12\r\n" +
 	"\tCOMPACTED\x10\x01\x12\r\n" +

@@ -117,6 +117,9 @@ func (h *History) Stamps() []event.Stamp {
 // Replica is a Source over a history, with its own truncation. A test can stop it from applying
 // entries.
 type Replica struct {
+	// Bytes is the size that the replica reports for its log.
+	Bytes atomic.Uint64
+
 	h      *History
 	mu     sync.Mutex
 	oldest feed.Mark
@@ -173,6 +176,7 @@ func (r *Replica) State() (feed.State, error) {
 			st.Head.LastEvent, st.Head.Chain = s.Position, s.Chain
 		}
 	}
+	st.Bytes = r.Bytes.Load()
 	if applied > 0 {
 		st.Applied = event.Position{Term: r.h.mu.entries[applied-1].Term, Index: applied}
 	}

@@ -115,7 +115,9 @@ func (s source) State() (feed.State, error) {
 	if err != nil {
 		return feed.State{}, err
 	}
+	tail, afterDamage := s.LogTail()
 	return feed.State{
+		Bytes: tail.Bytes, SpreadBytes: uint64(tail.Behind), AfterDamage: afterDamage,
 		Applied: state.Applied, Names: state.Clusters, Oldest: oldest, History: state.History, Growth: s.growth(&state),
 		Head: feed.Mark{Index: state.Applied.Index, LastEvent: state.LastEvent, Chain: state.Chain},
 	}, nil
