@@ -25,6 +25,9 @@ const historyDescription = `Prints one change per line, oldest first: time, posi
 the cluster if it was another one. It reads only the key's partition, and says where the log begins. For older
 changes, --archive names the archive of a file:// or s3:// changefeed.
 
+A long log is searched from new to old until --limit changes are found. If the key has fewer, that takes the whole log:
+--limit 1 or --since is quicker.
+
 If the namespace has further databases, it prints the key's history in each of them in turn, and --limit applies to
 each.
 
@@ -76,10 +79,13 @@ func historyCommand() *cli.Command {
 }
 
 func runHistory(c *cli.Context) error {
+	meter, end := showReading(c)
+	defer end()
 	cfg, err := historyConfig(c)
 	if err != nil {
 		return err
 	}
+	cfg.Meter = meter
 	namespace, numbers, err := chosenDatabases(c)
 	if err != nil {
 		return err

@@ -99,11 +99,14 @@ func tailCommand() *cli.Command {
 }
 
 func runTail(c *cli.Context) error {
+	meter, end := showReading(c)
+	defer end()
 	var matches tail.Matches
 	cfg, p, err := tailConfig(c, &matches)
 	if err != nil {
 		return err
 	}
+	cfg.Meter = meter
 	p.Cluster = client.Dial(cfg.Feed.Nodes)
 	defer p.Cluster.Close()
 	var leftOut []string

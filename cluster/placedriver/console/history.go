@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -11,13 +12,15 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cdc/feed/backward"
 	"github.com/zankv/zankv/cluster/store"
 )
 
 const (
 	shownChanges = 100
-	// searchWithin bounds the search of a log, which may have gigabytes.
-	searchWithin = 10 * time.Second
+	// searchWithin bounds the search of a log, which may have gigabytes. Once it has found a change, it ends after
+	// quickWithin, unless the user has asked to search further.
+	searchWithin, quickWithin = 10 * time.Second, 500 * time.Millisecond
 )
 
 // period is a choice of how far back a history reaches; 0 is the whole log.
@@ -38,12 +41,11 @@ type historyPage struct {
 	Periods               []period
 	Asked                 bool
 	Partition             uint32
-	Changes               []change // the newest first
-	Found                 int
-	// First and Last are the times of the events that were read. Stopped says that later ones weren't.
-	First, Last time.Time
-	Stopped     bool
-	Command     string
+	keyChanges
+	// Stopped says that earlier events weren't read, for lack of time. Further says that the search had all of
+	// searchWithin.
+	Stopped, Further bool
+	Command          string
 }
 
 func (c *Console) history(v *visit) (any, error) {
@@ -72,15 +74,12 @@ func (c *Console) history(v *visit) (any, error) {
 
 	ctx, cancel := context.WithTimeout(c.callContext(v.Context(), v), searchWithin)
 	defer cancel()
-	from := feed.Earliest()
+	s := backward.Search{Feed: c.feedOf(v, nodes, p.Partition, feed.Earliest())}
 	if back := periods[chosen].back; back > 0 {
-		from = feed.AtTime(time.Now().Add(-back))
+		s.Since = time.Now().Add(-back)
 	}
-	err = p.search(ctx, c.feedOf(v, nodes, p.Partition, from), []byte(key))
-	if lost, ok := errors.AsType[*feed.Error](err); ok && lost.Kind == feed.Compacted && p.First.IsZero() {
-		err = p.search(ctx, c.feedOf(v, nodes, p.Partition, feed.Earliest()), []byte(key)) // the log is shorter
-	}
-	if p.Stopped = err != nil && ctx.Err() != nil && !p.First.IsZero(); err != nil && !p.Stopped {
+	p.Further = v.Form.Has("further")
+	if err := p.search(ctx, &s, []byte(key)); err != nil && !p.Stopped {
 		return nil, err
 	}
 	slices.Reverse(p.Changes)
@@ -103,9 +102,64 @@ func keyOf(typed string) string {
 	return typed
 }
 
-// search reads a log to its end, and keeps the last changes of a key.
-func (p *historyPage) search(ctx context.Context, log feed.Config, key []byte) error {
-	reader, err := feed.Open(ctx, log)
+// keyChanges are the last changes of a key in a part of a log.
+type keyChanges struct {
+	Changes     []change
+	Found       int
+	First, Last time.Time // of the events that were read
+}
+
+func (k *keyChanges) add(item *feed.Item, key []byte) {
+	if k.Last = time.Unix(0, item.Event.Time); k.First.IsZero() {
+		k.First = k.Last
+	}
+	for i := range item.Event.Mutations {
+		if m := &item.Event.Mutations[i]; m.Concerns(key) {
+			k.Found++
+			k.Changes = append(k.Changes[max(len(k.Changes)+1-shownChanges, 0):], changeOf(item, m))
+		}
+	}
+}
+
+func (k *keyChanges) prepend(earlier keyChanges) {
+	all := append(earlier.Changes, k.Changes...)
+	k.Changes, k.Found = all[max(len(all)-shownChanges, 0):], k.Found+earlier.Found
+	k.First, k.Last = cmp.Or(earlier.First, k.First), cmp.Or(k.Last, earlier.Last)
+}
+
+// search reads a log from new to old. A stretch counts only as a whole, so that no change between two shown ones
+// is missing.
+func (p *historyPage) search(ctx context.Context, s *backward.Search, key []byte) (err error) {
+	quick, cancel := context.WithTimeout(ctx, quickWithin)
+	defer cancel()
+	for more := true; more && p.Found < shownChanges; {
+		if p.Found > 0 && !p.Further {
+			ctx = quick
+		}
+		var stretch keyChanges
+		visit := func(item *feed.Item) { stretch.add(item, key) }
+		if more, err = s.Next(ctx, visit); err == nil && !more {
+			err = readOldest(ctx, s, visit)
+		}
+		if err != nil {
+			p.Stopped, p.Further = ctx.Err() != nil && !p.First.IsZero(), ctx != quick
+			return err
+		}
+		p.prepend(stretch)
+	}
+	return nil
+}
+
+// readOldest visits the events that a search has left.
+func readOldest(ctx context.Context, s *backward.Search, visit func(*feed.Item)) error {
+	from := feed.Earliest()
+	if !s.Since.IsZero() {
+		from = feed.AtTime(s.Since)
+	}
+	reader, err := s.Connect(ctx, from)
+	if lost, ok := errors.AsType[*feed.Error](err); ok && lost.Kind == feed.Compacted {
+		reader, err = s.Connect(ctx, feed.Earliest()) // the log is shorter
+	}
 	if err != nil {
 		return err
 	}
@@ -113,21 +167,12 @@ func (p *historyPage) search(ctx context.Context, log feed.Config, key []byte) e
 	for {
 		item, err := reader.Next()
 		switch {
-		case errors.Is(err, io.EOF):
+		case errors.Is(err, io.EOF), err == nil && s.Covers(item.Stamp):
 			return nil
 		case err != nil:
 			return err
-		case item.Event == nil:
-			continue
-		}
-		if p.Last = time.Unix(0, item.Event.Time); p.First.IsZero() {
-			p.First = p.Last
-		}
-		for i := range item.Event.Mutations {
-			if m := &item.Event.Mutations[i]; m.Concerns(key) {
-				p.Found++
-				p.Changes = append(p.Changes[max(len(p.Changes)+1-shownChanges, 0):], changeOf(item, m))
-			}
+		case item.Event != nil:
+			visit(item)
 		}
 	}
 }

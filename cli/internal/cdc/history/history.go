@@ -1,10 +1,11 @@
 // Package history prints the changes of one key. `zankv-cdc history` uses it.
 //
 // It reads the log of the key's partition, and before that an archive, if the log doesn't reach back
-// far enough. The output says where it begins and what is missing in between.
+// far enough. The output says where it begins and what is missing in between. With a limit, it first
+// searches the log from new to old, and stops when it has enough changes.
 //
 // Memory: one event, or one line of the archive, and the lines that wait while older ones may still
-// be left out: at most 64 MiB.
+// be left out: at most twice 64 MiB.
 package history
 
 import (
@@ -14,11 +15,14 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"time"
 
 	"github.com/zankv/zankv/cdc/archive"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cdc/feed/backward"
+	"github.com/zankv/zankv/cli/internal/cdc/reading"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
 )
@@ -45,12 +49,16 @@ type Config struct {
 	Database *int
 	// Full shows values of any length in text.
 	Full bool
+	// Meter shows the progress. It may be nil.
+	Meter *reading.Meter
 }
 
 // run is a history that is being printed.
 type run struct {
 	*Config
-	out *newest
+	out      *newest
+	search   backward.Search
+	progress *reading.Part
 	// begun says that the output tells where it begins.
 	begun bool
 	// reached is the position up to which everything was read, and of is its history. next is the number
@@ -72,7 +80,8 @@ func Run(ctx context.Context, out io.Writer, cfg Config) error {
 	if cfg.Database != nil {
 		r.remark("Database %d (%s):", *cfg.Database, cfg.Feed.Namespace)
 	}
-	err := r.read(ctx)
+	err := r.find(ctx)
+	r.progress.End()
 	if ctx.Err() != nil {
 		return errors.New("history: it was stopped before the end of the log")
 	}
@@ -83,9 +92,6 @@ func Run(ctx context.Context, out io.Writer, cfg Config) error {
 		}
 		r.remark("No change of %s was found. If the key exists, its last change is %s.",
 			event.AppendKeyText(nil, cfg.Key), when)
-	}
-	if n := r.out.dropped; n > 0 {
-		r.left(n)
 	}
 	if closed := r.out.close(); err == nil {
 		err = closed
@@ -120,7 +126,7 @@ func (r *run) read(ctx context.Context) error {
 	err := r.log(ctx, feed.AfterPosition(r.reached).Of(r.of))
 	if lost(err) {
 		r.remark("What came after %s is missing: the archive ends there, and the log begins later.", r.reached)
-		r.begun = false
+		r.begun, r.reached = false, event.Position{}
 		return r.log(ctx, feed.Earliest())
 	}
 	return err
@@ -136,7 +142,7 @@ func lost(err error) bool {
 	return ok
 }
 
-// log reads the log from a place to its end.
+// log reads the log from a place to its end, or to the part that the search has covered.
 func (r *run) log(ctx context.Context, from feed.From) error {
 	r.Feed.From = from
 	reader, err := feed.Open(ctx, r.Feed)
@@ -158,16 +164,38 @@ func (r *run) log(ctx context.Context, from feed.From) error {
 		if item.Event == nil {
 			continue
 		}
-		l := event.Line{Stamp: *item.Stamp, Of: uint32(len(item.Event.Mutations)), Time: item.Event.Time}
-		if r.begins("log", &l); r.late(l.Time) {
+		r.meter(item, reader.Extent(), reader.Extent().Start)
+		r.begins("log", &event.Line{Stamp: *item.Stamp, Time: item.Event.Time})
+		if r.late(item.Event.Time) || r.search.Covers(item.Stamp) {
 			return nil
 		}
+		for text := range r.changesIn(item) {
+			if err := r.change(text); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// meter counts an event of a log that is read from the event after an index on.
+func (r *run) meter(item *feed.Item, log feed.Extent, after uint64) {
+	if r.progress == nil {
+		r.progress = r.Meter.Add(log, after)
+	}
+	r.progress.Read(item)
+}
+
+// changesIn yields the lines for an event's changes of the key.
+func (r *run) changesIn(item *feed.Item) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
 		for i := range item.Event.Mutations {
-			if m := &item.Event.Mutations[i]; m.Concerns(r.Key) {
-				l.Seq, l.Mutation = uint32(i), *m
-				if err := r.change(&l, item.Names, m.RemovesKey()); err != nil {
-					return err
-				}
+			m := &item.Event.Mutations[i]
+			if !m.Concerns(r.Key) {
+				continue
+			}
+			l := event.Line{Stamp: *item.Stamp, Of: uint32(len(item.Event.Mutations)), Time: item.Event.Time}
+			if l.Seq, l.Mutation = uint32(i), *m; !yield(r.text(&l, item.Names, m.RemovesKey())) {
+				return
 			}
 		}
 	}
@@ -257,7 +285,7 @@ func (r *run) archived(l *event.Line, names event.Names) error {
 	}
 	if (l.Kind == event.LineChange || l.Kind == event.LineSnapshotRow) && l.Mutation.Concerns(r.Key) {
 		// Lines don't tell how many elements are left, so only some removals are known as such.
-		return r.change(l, names, !l.Mutation.Op.OnElements() && l.Mutation.RemovesKey())
+		return r.change(r.text(l, names, !l.Mutation.Op.OnElements() && l.Mutation.RemovesKey()))
 	}
 	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/term"
 )
 
 // moment returns a time in a form that --since and tail's --from accept.
@@ -40,21 +39,26 @@ func (r *run) remark(format string, args ...any) {
 	r.out.remark(fmt.Appendf(nil, format+"\n", args...))
 }
 
-// left says how many changes were left out, before the others.
-func (r *run) left(n int) {
+// left says which changes were left out, before the others.
+func (r *run) left(which string) {
 	to := io.Writer(r.out.w)
 	if r.JSON {
 		to = r.Remarks
 	}
-	fmt.Fprintf(to, "… %s before these: --limit 0 shows all\n", term.Count(n, "change"))
+	fmt.Fprintf(to, "… %s before these: --limit 0 shows all\n", which)
 }
 
-// change prints a change of the key. removed says that the key is gone after it.
-func (r *run) change(l *event.Line, names event.Names, removed bool) error {
+// change prints the line of a change.
+func (r *run) change(text []byte) error {
 	r.found++
+	return r.out.add(text)
+}
+
+// text returns the line for a change of the key. removed says that the key is gone after it.
+func (r *run) text(l *event.Line, names event.Names, removed bool) []byte {
 	if r.JSON {
 		l.Debezium, l.Mutation.PlainKey = l.Debezium || r.Debezium, l.Mutation.PlainKey || r.PlainKeys
-		return r.out.add(event.AppendLine(nil, l, names))
+		return event.AppendLine(nil, l, names)
 	}
 	m := &l.Mutation
 	op := m.Op.String()
@@ -73,7 +77,7 @@ func (r *run) change(l *event.Line, names event.Names, removed bool) error {
 		}
 		line = append(line, note...)
 	}
-	return r.out.add(append(line, '\n'))
+	return append(line, '\n')
 }
 
 // notes say what became of the key, and who did it.

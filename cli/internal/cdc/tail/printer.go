@@ -9,6 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cli/internal/cdc/reading"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
 
@@ -21,6 +22,7 @@ type printer struct {
 	format     Format
 	until      Until
 	heartbeats bool
+	meter      *reading.Meter
 	validator  event.Validator
 	any        bool // an event came, shown or not
 
@@ -32,7 +34,7 @@ type printer struct {
 
 func newPrinter(ctx context.Context, cfg *Config, p Partition, out chan<- *chunk) *printer {
 	pr := &printer{
-		ctx: ctx, feed: cfg.Feed, state: p.Snapshot, format: cfg.Format(), until: p.Until,
+		ctx: ctx, feed: cfg.Feed, state: p.Snapshot, format: cfg.Format(), until: p.Until, meter: cfg.Meter,
 		heartbeats: cfg.Heartbeats && cfg.Feed.Follow, home: newChunks(), out: out, unconfirmed: cfg.unconfirmed,
 	}
 	pr.feed.Namespace, pr.feed.Partition, pr.feed.From = cmp.Or(p.Namespace, cfg.Feed.Namespace), p.Number, p.From
@@ -75,7 +77,9 @@ func (p *printer) print() (err error) {
 		return err
 	}
 	defer reader.Close()
-	for {
+	var progress *reading.Part
+	defer func() { progress.End() }()
+	for first := true; ; first = false {
 		if len(p.chunk.text) > 0 && (p.chunk.full() || !reader.Buffered()) {
 			if err := p.send(); err != nil {
 				return err
@@ -85,6 +89,10 @@ func (p *printer) print() (err error) {
 		if err != nil {
 			return failure.Unserved(err)
 		}
+		if first {
+			progress = p.meter.Add(reader.Extent(), reader.Extent().Start)
+		}
+		progress.Read(item)
 		if err := p.item(item); err != nil {
 			return err
 		}

@@ -28,6 +28,7 @@ import (
 	"sync"
 
 	"github.com/zankv/zankv/cdc/feed"
+	"github.com/zankv/zankv/cli/internal/cdc/reading"
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
@@ -45,6 +46,8 @@ type Config struct {
 	Count uint64
 	// Heartbeats prints the positions of idle partitions while it follows.
 	Heartbeats bool
+	// Meter shows the progress. It may be nil.
+	Meter *reading.Meter
 
 	unconfirmed chan error // has the first feed.ErrUnconfirmed
 }
