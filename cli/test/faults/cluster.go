@@ -144,7 +144,7 @@ func (c *Cluster) dialOption() grpc.DialOption { return direct.Dial(c.dial).Opti
 func scratch(t *testing.T) string {
 	const memory, needed = "/dev/shm", 1 << 30
 	var fs syscall.Statfs_t
-	if syscall.Statfs(memory, &fs) != nil || fs.Bavail*uint64(fs.Bsize) < needed {
+	if syscall.Statfs(memory, &fs) != nil || fs.Bavail*uint64(fs.Frsize) < needed {
 		return t.TempDir()
 	}
 	dir, err := os.MkdirTemp(memory, "zankv-faults-")

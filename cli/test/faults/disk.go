@@ -1,9 +1,11 @@
 package faults
 
 import (
+	"cmp"
 	"runtime/debug"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/zankv/zankv/cluster/engine"
@@ -15,8 +17,8 @@ import (
 // Part is a set of the users of a disk.
 type Part int
 
-// The log waits in each write and sync, a store in each write, flush and checkpoint. Reads, and the
-// node's small files, never wait.
+// The log waits in each write and sync, a store in each write, flush and checkpoint. Reads of stores, and
+// the node's small files, never wait.
 const (
 	Log Part = 1 << iota
 	Stores
@@ -26,7 +28,10 @@ const (
 // Disk is the disk of a node. Its state lasts over restarts.
 type Disk struct {
 	node *Node
-	mu   struct {
+	// LogRead counts the bytes that were read from the log.
+	LogRead atomic.Int64
+	seek    atomic.Int64 // see SlowOldLog
+	mu      struct {
 		sync.Mutex
 		hung, slow Part
 		delay      time.Duration
@@ -52,6 +57,11 @@ func (d *Disk) Crawl(delay time.Duration) {
 	d.node.c.Logf("the stores of %s take %v for a write", d.node, delay)
 	d.change(func() { d.mu.crawl = delay })
 }
+
+// SlowOldLog makes each read and each deletion of the log's files take so long, instead of usualSeek.
+func (d *Disk) SlowOldLog(delay time.Duration) { d.seek.Store(int64(delay)) }
+
+const usualSeek = 100 * time.Microsecond
 
 // Thaw ends Hang, Slow and Crawl.
 func (d *Disk) Thaw() {
@@ -140,6 +150,17 @@ func changesStore() bool {
 	return strings.Contains(stack, ").openLate(") || strings.Contains(stack, ").replaceStore(")
 }
 
+// seek waits for a read or a deletion of the log. It fails the test if the raft loop would wait with it.
+func (m *mount) seek() {
+	stack := string(debug.Stack())
+	if strings.Contains(stack, "multiraft.(*Node).Run(") || strings.Contains(stack, "wal.(*Log).Append(") {
+		m.disk.node.c.T.Errorf("the raft loop of %s waits for a read or a deletion:\n%s", m.disk.node, stack)
+	}
+	if !m.process.killed.Load() && !strings.Contains(stack, "wal.Open(") {
+		time.Sleep(cmp.Or(time.Duration(m.disk.seek.Load()), usualSeek))
+	}
+}
+
 // logFS is the operating system's file system with the disk's waits in place of fsync.
 type logFS struct {
 	wal.FS
@@ -148,6 +169,7 @@ type logFS struct {
 
 func (f logFS) Open(name string) (wal.File, error)   { return f.wrap(f.FS.Open(name)) }
 func (f logFS) Create(name string) (wal.File, error) { return f.wrap(f.FS.Create(name)) }
+func (f logFS) Remove(name string) error             { f.seek(); return f.FS.Remove(name) }
 func (f logFS) SyncDir(string) error                 { f.sync(Log); return nil }
 
 func (f logFS) wrap(file wal.File, err error) (wal.File, error) {
@@ -166,6 +188,12 @@ func (f logFile) Sync() error {
 	f.sync(Log)
 	f.unsynced.synced(f.File)
 	return nil
+}
+
+func (f logFile) ReadAt(b []byte, offset int64) (int, error) {
+	f.seek()
+	f.disk.LogRead.Add(int64(len(b)))
+	return f.File.ReadAt(b, offset)
 }
 
 func (f logFile) WriteAt(b []byte, offset int64) (int, error) {

@@ -149,6 +149,7 @@ func (s *storm) etcdOutage(r *rand.Rand) string {
 func (s *storm) restoreEtcd(r *rand.Rand) string {
 	b, bump := stormPick(r, s.backups), r.IntN(2) == 0
 	s.Etcd.Restore(b, bump)
+	s.restored = true
 	return fmt.Sprintf("restore etcd to %.3f, bump: %t", b.taken.Sub(s.journal.began).Seconds(), bump)
 }
 

@@ -63,7 +63,9 @@ type storm struct {
 	outage  time.Time // the end of the last fault that took a node out of reach
 	wanted  stormWanted
 	growth  stormGrowth
-	busy    map[string]bool // the things that a lasting fault occupies
+	// A restored etcd takes checkpoints back. A short log may have dropped the events after them.
+	shortLog, restored bool
+	busy               map[string]bool // the things that a lasting fault occupies
 }
 
 // stormKind is a kind of fault. begin returns its description, or "" if it isn't possible at the moment.
@@ -91,22 +93,22 @@ func newStorm(seed uint64) *storm {
 func (s *storm) options() Options {
 	o := Options{Nodes: 4 + s.random.IntN(2), Partitions: 2, Rocks: s.random.IntN(4) > 0}
 	o.Driver = func(o *placedriver.Options) { o.Grace = 15 * time.Second }
-	shortLog := s.random.IntN(2) == 0 // a replica that was away then needs a snapshot
-	misses := s.seed%2 == 0           // so one of any two rounds has them
+	s.shortLog = s.random.IntN(2) == 0 // a replica that was away then needs a snapshot
+	misses := s.seed%2 == 0            // so one of any two rounds has them
 	if misses {
 		o.Rocks, o.Misses = false, &mem.Disk{Chance: 0.2, Seed: s.seed}
 	}
 	o.Node = func(_ *Node, o *datanode.Options) {
 		if misses {
-			o.Memory.RowCache = -1
+			o.Memory.RowCache, o.Memory.LogCache = -1, 2<<10
 		}
 		o.Scrub.Period = 30 * time.Second
-		if shortLog {
+		if s.shortLog {
 			o.Retention = partition.Retention{Age: time.Second, Bytes: 1 << 10}
 		}
 	}
 	s.schedule = append(s.schedule,
-		fmt.Sprintf("%d nodes, RocksDB: %t, misses: %t, short log: %t", o.Nodes, o.Rocks, misses, shortLog))
+		fmt.Sprintf("%d nodes, RocksDB: %t, misses: %t, short log: %t", o.Nodes, o.Rocks, misses, s.shortLog))
 	return o
 }
 

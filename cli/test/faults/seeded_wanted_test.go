@@ -1,12 +1,14 @@
 package faults
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"strings"
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/changefeed/admin"
 )
 
 // stormWanted has the last command about each user and changefeed that the cluster has acknowledged: a
@@ -59,6 +61,9 @@ func (s *storm) checkWanted() {
 		for _, n := range s.Nodes {
 			s.Await(name+" after "+command, func() error {
 				got, _, err := listFeeds(n)
+				if got[name] == changefeed.Warning && s.shortLog && s.restored {
+					err = acceptGaps(n, name)
+				}
 				if err == nil && got[name] != states[command] {
 					err = fmt.Errorf("%s lists it as %q", n, got[name])
 				}
@@ -71,6 +76,20 @@ func (s *storm) checkWanted() {
 			s.T.Errorf("%s delivers after %s", name, command)
 		}
 	}
+}
+
+// acceptGaps follows the manual on etcd. It ends no other kind of warning.
+func acceptGaps(n *Node, id string) error {
+	return n.Changefeeds(func(ctx context.Context, client *admin.Client) error {
+		st, err := client.Get(ctx, id)
+		for _, p := range st.Progress {
+			if err == nil && p.Gap != nil && p.Gap.Found > st.Spec.GapsAccepted {
+				_, err = client.Update(ctx, id, admin.Change{GapsAccepted: p.Gap.Found})
+				break
+			}
+		}
+		return err
+	})
 }
 
 func (s *storm) checkUser(name, password string) {
