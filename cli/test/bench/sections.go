@@ -110,6 +110,7 @@ func allSections(o *Options) []Section {
 		sentinelSection(o),
 		stopSection(o),
 		sickSection(far),
+		returnSection(o),
 		prefixSection(o),
 		indexSection(o),
 		agingSection(o, redis, one),

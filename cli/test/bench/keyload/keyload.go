@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 // Data describes the keys of a server. They have the names that redis-benchmark makes of key:__rand_int__.
@@ -40,7 +42,7 @@ type Result struct {
 	Commands  int
 	PerSecond float64
 	// P99 is the 99th percentile of the time from sending a pipeline until its last reply.
-	P99 time.Duration
+	P99, Longest time.Duration
 }
 
 // stride scatters keys. It is a prime, so its multiples reach each one.
@@ -76,7 +78,7 @@ func (l Load) Run(ctx context.Context, addr string) (Result, error) {
 	if !l.Write {
 		command, want, body = "*2\r\n$3\r\nGET\r\n", fmt.Sprintf("$%d\r\n", l.ValueBytes), l.ValueBytes+len("\r\n")
 	}
-	return repeat(ctx, addr, l.Clients, l.Pipeline, l.Duration, func(c *client) error {
+	return Mix{Clients: l.Clients, Pipeline: l.Pipeline, Duration: l.Duration}.repeat(ctx, addr, func(c *client) error {
 		for range l.Pipeline {
 			c.begin(command)
 			if c.addKey(rand.IntN(l.Keys)); l.Write {
@@ -88,17 +90,22 @@ func (l Load) Run(ctx context.Context, addr string) (Result, error) {
 }
 
 // repeat has each client call send, which exchanges one pipeline, again and again.
-func repeat(
-	ctx context.Context, addr string, clients, pipeline int, duration time.Duration, send func(*client) error,
-) (Result, error) {
+func (m Mix) repeat(ctx context.Context, addr string, send func(*client) error) (Result, error) {
+	clients, pipeline := m.Clients, m.Pipeline
 	corpus() // not while the clock runs
 	latencies, began := make([][]time.Duration, clients), time.Now()
 	err := connected(ctx, addr, clients, func(i int, c *client) error {
-		for sent := time.Now(); sent.Sub(began) < duration || len(latencies[i]) == 0; sent = time.Now() {
+		due := time.Now().Add(m.Every * time.Duration(i) / time.Duration(clients))
+		for time.Since(began) < m.Duration || len(latencies[i]) == 0 {
+			if m.Every == 0 {
+				due = time.Now()
+			} else if err := wait.For(ctx, time.Until(due)); err != nil {
+				return err
+			}
 			if err := send(c); err != nil {
 				return err
 			}
-			latencies[i] = append(latencies[i], time.Since(sent))
+			latencies[i], due = append(latencies[i], time.Since(due)), due.Add(m.Every)
 		}
 		return nil
 	})
@@ -108,7 +115,10 @@ func repeat(
 	took, all := time.Since(began), slices.Concat(latencies...)
 	slices.Sort(all)
 	commands := len(all) * pipeline
-	return Result{Commands: commands, PerSecond: float64(commands) / took.Seconds(), P99: all[len(all)*99/100]}, nil
+	return Result{
+		Commands: commands, PerSecond: float64(commands) / took.Seconds(),
+		P99: all[len(all)*99/100], Longest: all[len(all)-1],
+	}, nil
 }
 
 // connected calls work for each of n connections at once. The first error, or the end of ctx, closes them all.

@@ -25,12 +25,14 @@ type Mix struct {
 	Zipfian           bool
 	Clients, Pipeline int
 	Duration          time.Duration
+	// Every makes each client send a pipeline so often. Its latency counts from when it was due.
+	Every time.Duration
 }
 
 // Run sends the load. Result.Commands counts operations.
 func (m Mix) Run(ctx context.Context, addr string) (Result, error) {
 	operations := m.parse()
-	return repeat(ctx, addr, m.Clients, m.Pipeline, m.Duration, func(c *client) error {
+	return m.repeat(ctx, addr, func(c *client) error {
 		for range m.Pipeline {
 			m.add(c, operations[rand.IntN(len(operations))], m.draw())
 		}
