@@ -1,6 +1,10 @@
 package engine
 
-import "time"
+import (
+	"time"
+
+	"github.com/zankv/zankv/cluster/engine/iobudget"
+)
 
 // Cacher is an Engine whose reads wait for a disk unless its caches have the rows.
 type Cacher interface {
@@ -19,6 +23,8 @@ type Cacher interface {
 type Miss struct {
 	// Key is the row of a Get.
 	Key []byte
+	// Class says who waits for the load.
+	Class iobudget.Class
 	// Recheck makes Load look into the caches first, because the load of a neighbour may have brought the row.
 	Recheck bool
 	// Walk says that an iterator has missed. It has Passed so many bytes of rows, and needs the first rows of

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/engine/iobudget"
 )
 
 // Priority says who waits for a Job.
@@ -20,9 +21,14 @@ const (
 	Background
 )
 
-// widths has the reads that one Job, and all of a node, may have under way. A disk that limits its reads shares
-// them by these numbers.
-var widths = [...]struct{ job, node int }{Foreground: {64, 128}, Background: {8, 16}}
+// widths has the reads that one Job, and all of a node, may have under way, and their class at the disk.
+var widths = [...]struct {
+	job, node int
+	class     iobudget.Class
+}{Foreground: {64, 128, iobudget.Batch}, Background: {8, 16, iobudget.Sweep}}
+
+// fewReads is the most misses of an ordinary command.
+const fewReads = 4
 
 // Pool bounds the reads and the memory of all Jobs of a node. Jobs get their turns in order, so that the rows of
 // one are used before those of many others displace them from the caches.
@@ -69,17 +75,25 @@ func (m miss) row() []byte {
 }
 
 // sideBySide calls load for sorted misses, unless ctx ends before their turn. Each goroutine takes neighbours,
-// which may share a block. A single read in the foreground waits for no turn.
+// which may share a block. A few reads in the foreground wait for no turn, and overtake others at the disk.
 func (p *Pool) sideBySide(ctx context.Context, priority Priority, misses []miss, load func(miss)) {
 	width := min(len(misses), widths[priority].job)
+	if width == 0 {
+		return
+	}
 	if width == 1 && priority == Foreground {
 		load(misses[0])
 		return
 	}
-	if width == 0 || p.turns[priority].Acquire(ctx, int64(width)) != nil {
-		return
+	if width > fewReads || priority == Background {
+		if p.turns[priority].Acquire(ctx, int64(width)) != nil {
+			return
+		}
+		defer p.turns[priority].Release(int64(width))
+		for _, m := range misses {
+			m.Class = widths[priority].class
+		}
 	}
-	defer p.turns[priority].Release(int64(width))
 	var group sync.WaitGroup
 	for run := range slices.Chunk(misses, (len(misses)+width-1)/width) {
 		group.Go(func() {

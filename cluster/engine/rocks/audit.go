@@ -9,6 +9,7 @@ import (
 	"github.com/linxGnu/grocksdb"
 
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/engine/iobudget"
 )
 
 var _ engine.Auditor = (*Engine)(nil)
@@ -17,7 +18,7 @@ const (
 	// auditFiles bounds the files that readFiles keeps open.
 	auditFiles = 64
 	// auditReadahead replaces the kernel's, which direct reads don't get.
-	auditReadahead = 256 << 10
+	auditReadahead = iobudget.StepBytes
 )
 
 // Audit implements engine.Auditor. Like Verify it opens the database a second time. It reads past
@@ -32,7 +33,7 @@ func (e *Engine) Audit(lower, upper []byte) error {
 		return failure("audit", e.dir, err)
 	}
 	read := func(direct bool) error {
-		return readFiles(context.Background(), e.dir, reading{lower: lower, upper: upper, direct: direct})
+		return e.readFiles(context.Background(), reading{lower: lower, upper: upper, direct: direct})
 	}
 	err := read(true)
 	if err != nil { // the file system may refuse direct reads
@@ -64,7 +65,7 @@ type reading struct {
 }
 
 // readFiles opens a database read-only and without a block cache, and reads its rows.
-func readFiles(ctx context.Context, dir string, r reading) error {
+func (e *Engine) readFiles(ctx context.Context, r reading) error {
 	table := grocksdb.NewDefaultBlockBasedTableOptions()
 	defer table.Destroy()
 	table.SetNoBlockCache(true)
@@ -76,7 +77,7 @@ func readFiles(ctx context.Context, dir string, r reading) error {
 	opts.SetMaxOpenFiles(auditFiles)
 	opts.SetMaxFileOpeningThreads(1)
 	opts.SetSkipStatsUpdateOnDBOpen(true)
-	db, err := grocksdb.OpenDbForReadOnly(opts, dir, false)
+	db, err := grocksdb.OpenDbForReadOnly(opts, e.dir, false)
 	if err != nil {
 		return err
 	}
@@ -87,7 +88,11 @@ func readFiles(ctx context.Context, dir string, r reading) error {
 	read.SetIgnoreRangeDeletions(r.deleted)
 	it := db.NewIterator(read)
 	defer it.Close()
-	for it.Seek(r.lower); it.Valid() && ctx.Err() == nil; it.Next() {
+	next := func() {
+		defer e.shared.options.Disk.ForStep(iobudget.Sweep).End()
+		it.Next()
+	}
+	for it.Seek(r.lower); it.Valid() && ctx.Err() == nil; next() {
 		if len(r.upper) > 0 && string(it.KeySlice().Data()) >= string(r.upper) {
 			break
 		}

@@ -48,7 +48,7 @@ func (e *Engine) Verify(ctx context.Context) error {
 	if err := e.db.DisableFileDeletions(); err != nil {
 		return e.failure("verify", err)
 	}
-	err := readFiles(ctx, e.dir, reading{deleted: true})
+	err := e.readFiles(ctx, reading{deleted: true})
 	if enabled := e.db.EnableFileDeletions(); err == nil {
 		err = enabled
 	}

@@ -14,6 +14,7 @@ import (
 	"unsafe"
 
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/engine/iobudget"
 )
 
 // iterator wraps an iterator of RocksDB. c is nil once it is closed. Each move is one call into C;
@@ -22,18 +23,22 @@ type iterator struct {
 	engine *Engine
 	c      *C.zankv_iterator
 	valid  bool
+	sweeps bool
 }
 
 // newIterator must run within a call on e, so that e can't be closed meanwhile.
 func newIterator(e *Engine, snapshot *C.rocksdb_snapshot_t, lower, upper []byte, way C.int) *iterator {
 	e.views.Add(1)
-	return &iterator{engine: e, c: C.zankv_iterator_create(e.c, snapshot,
+	return &iterator{engine: e, sweeps: way == C.zankv_sweeping, c: C.zankv_iterator_create(e.c, snapshot,
 		chars(lower), C.size_t(len(lower)), chars(upper), C.size_t(len(upper)), way)}
 }
 
 func (it *iterator) move(move C.int, key []byte) bool {
 	if it.c == nil {
 		return false
+	}
+	if it.sweeps {
+		defer it.engine.shared.options.Disk.ForStep(iobudget.Sweep).End()
 	}
 	if it.c.cached == 0 {
 		it.engine.shared.reads.enter()

@@ -4,7 +4,7 @@ import "strconv"
 
 // A write to a large database costs most in compactions, which rewrite its row several times on each level.
 // Larger memtables and a larger first level save one such level. Level 0 then isn't compressed either: its
-// files are few, and soon rewritten.
+// files are few, and soon rewritten. On a slow disk it is, because bytes are scarcer there than CPU time.
 //
 // Small databases gain nothing by that, and their puts get dearer. Nor do databases whose memtables the
 // shared budget flushes early: each small flush would rewrite the large level.
@@ -28,16 +28,21 @@ func (s *Shared) tendLarge(from uint64) {
 	fit := uint64(len(large))*largeFactor*usualMemtable <= s.options.MemtableBytes
 	s.each(func(e *Engine) {
 		// A full disk refuses the options' file; try again next time.
-		if want := fit && large[e]; want != e.large && e.setLarge(want) == nil {
-			e.large = want
+		want := fit && large[e]
+		plain := want && !s.options.Disk.Slow()
+		if (want != e.large || plain != e.plain) && e.setLarge(want, plain) == nil {
+			e.large, e.plain = want, plain
 		}
 	})
 }
 
-func (e *Engine) setLarge(large bool) error {
+func (e *Engine) setLarge(large, plain bool) error {
 	factor, level0 := 1, "kLZ4Compression"
 	if large {
-		factor, level0 = largeFactor, "kNoCompression"
+		factor = largeFactor
+	}
+	if plain {
+		level0 = "kNoCompression"
 	}
 	return e.db.SetOptions([]string{"write_buffer_size", "max_bytes_for_level_base", "compression_per_level"},
 		[]string{strconv.Itoa(factor * usualMemtable), strconv.Itoa(factor * usualLevel), level0 + ":kLZ4Compression"})

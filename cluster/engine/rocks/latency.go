@@ -11,7 +11,7 @@ import (
 // A read can be timed only if it tries the caches first, which makes a miss dearer. So one read in sampleEvery
 // is timed, until a miss has waited. The other constants are thresholds for the mean wait of a miss.
 const (
-	sampleEvery = 256
+	sampleEvery = 32
 	// From suspectWait on, all reads are timed.
 	suspectWait = 4 * time.Microsecond
 	// The disk is slow from slowWait on, which is about the cost of handing a read to another thread. It stays so

@@ -6,6 +6,7 @@ import "C"
 import (
 	"context"
 	"runtime"
+	"sync"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
@@ -76,9 +77,15 @@ func (e *Engine) keepMemtables(written int) error {
 }
 
 // Run keeps the indexes and filters of the open files within TableBytes, adapts the options of large
-// databases, and ages the measurements of reads, until ctx ends.
+// databases, ages the measurements of reads, and runs the disk's budget, until ctx ends.
 func (s *Shared) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	if disk := s.options.Disk; disk != nil {
+		running.Go(func() { disk.Run(ctx, &upkeep{Shared: s}) })
+	}
 	for wait.For(ctx, 2*time.Second) == nil {
+		s.tendThreads()
 		s.tendTables()
 		s.tendLarge(largeFrom)
 		s.latency.tick(time.Now())

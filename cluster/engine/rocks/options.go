@@ -6,6 +6,8 @@ import (
 	"unsafe"
 
 	"github.com/linxGnu/grocksdb"
+
+	"github.com/zankv/zankv/cluster/engine/iobudget"
 )
 
 // Options configure one database. The zero value suits a node with tens of partitions; DESIGN.md
@@ -28,8 +30,8 @@ func (o *Options) complete() {
 }
 
 // unnamed sets the options that have no function in the C interface: no flush at close, no resuming
-// after an error.
-const unnamed = "avoid_flush_during_shutdown=true;max_bgerror_resume_count=0"
+// after an error, and one step at a time (steps).
+const unnamed = "avoid_flush_during_shutdown=true;max_bgerror_resume_count=0;strict_bytes_per_sync=true"
 
 // nativeOptions builds RocksDB's options. The caller destroys them. DESIGN.md gives the reasons and the
 // measurements.
@@ -44,9 +46,8 @@ func nativeOptions(o Options, s *Shared) (*grocksdb.Options, error) {
 	levels(opts, o)
 	deletions(opts)
 	files(opts)
-	if s.limiter != nil {
-		opts.SetRateLimiter(s.limiter)
-	}
+	s.limit(opts)
+	steps(opts)
 	table := tables(s)
 	defer table.Destroy() // the factory has a copy
 	opts.SetBlockBasedTableFactory(table)
@@ -61,17 +62,17 @@ func memtables(opts *grocksdb.Options, o Options) {
 	opts.SetAllowConcurrentMemtableWrites(false)
 	opts.SetEnableWriteThreadAdaptiveYield(false)
 	opts.SetWriteBufferSize(o.MemtableBytes)
-	opts.SetMaxWriteBufferNumber(4)
+	opts.SetMaxWriteBufferNumber(stallMemtables + 1)
 	opts.SetArenaBlockSize(64 << 10)
 	opts.SetMemTablePrefixBloomSizeRatio(0.005)
 	opts.SetMemtableWholeKeyFiltering(true)
 }
 
 func levels(opts *grocksdb.Options, o Options) {
-	opts.SetMaxBackgroundJobs(2)
+	opts.SetMaxBackgroundJobs(1 + slowCompactions) // RocksDB runs one compaction until the database is behind
 	opts.SetLevelCompactionDynamicLevelBytes(true)
 	opts.SetLevel0FileNumCompactionTrigger(4)
-	opts.SetLevel0SlowdownWritesTrigger(20)
+	opts.SetLevel0SlowdownWritesTrigger(stallFiles)
 	opts.SetLevel0StopWritesTrigger(36)
 	opts.SetMaxBytesForLevelBase(usualLevel)
 	opts.SetTargetFileSizeBase(leastFile)
@@ -102,7 +103,6 @@ func files(opts *grocksdb.Options) {
 	opts.SetMaxFileOpeningThreads(1) // RocksDB would start the others at each open, even without files
 	opts.SetAllowMmapReads(false)
 	opts.SetAllowMmapWrites(false)
-	opts.SetBytesPerSync(1 << 20)
 	opts.SetManifestPreallocationSize(64 << 10)
 	opts.SetMaxManifestFileSize(4 << 20)
 	opts.SetInfoLogLevel(grocksdb.WarnInfoLogLevel)
@@ -112,6 +112,14 @@ func files(opts *grocksdb.Options) {
 	opts.SetStatsPersistPeriodSec(0)
 	opts.SetSkipStatsUpdateOnDBOpen(true)
 	opts.AvoidUnnecessaryBlockingIO(true)
+}
+
+// steps makes a flush or a compaction give the disk one step at a time. Otherwise it fills the page cache at the speed
+// of its CPU, and the kernel queues all of that before the log's next sync.
+func steps(opts *grocksdb.Options) {
+	opts.SetBytesPerSync(iobudget.StepBytes / 2) // any full buffer exceeds it
+	opts.SetWritableFileMaxBufferSize(iobudget.StepBytes)
+	opts.CompactionReadaheadSize(2 * iobudget.StepBytes) // it waits for each read
 }
 
 func tables(s *Shared) *grocksdb.BlockBasedTableOptions {

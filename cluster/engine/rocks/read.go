@@ -107,6 +107,9 @@ func (e *Engine) load(options readOptions, dst []byte, m *engine.Miss, weight ui
 	l := C.zankv_load_create(e.c, chars(lower), C.size_t(len(lower)), chars(m.Upper), C.size_t(len(m.Upper)))
 	defer C.zankv_free(unsafe.Pointer(l))
 	l.options, l.walk, l.ahead, l.most = options.blocking, walk, C.size_t(m.Ahead()), largeRead
+	if e.Slow() {
+		defer s.options.Disk.ForRead(m.Class).End()
+	}
 	s.misses.enter()
 	defer s.misses.leave()
 	if s.largeRows.Load() > 0 || !e.Slow() {
@@ -120,6 +123,7 @@ func (e *Engine) load(options readOptions, dst []byte, m *engine.Miss, weight ui
 		C.zankv_load_run(l)
 	}
 	s.latency.noteMiss(weight, time.Since(began), time.Duration(l.waited))
+	s.options.Disk.NoteRead(time.Duration(l.waited))
 	if !m.Walk && l.value.length > l.most {
 		s.noteRow(int(l.value.length))
 		return e.getGated(options.blocking, dst, m.Key)
@@ -132,9 +136,6 @@ func (e *Engine) Slow() bool { return e.shared.latency.slow.Load() }
 
 // Load implements engine.Cacher.
 func (e *Engine) Load(m *engine.Miss) ([]byte, bool, error) {
-	if !m.Walk && m.Recheck {
-		return e.Get(nil, m.Key)
-	}
 	if err := e.enter(); err != nil {
 		return nil, false, err
 	}
@@ -143,6 +144,11 @@ func (e *Engine) Load(m *engine.Miss) ([]byte, bool, error) {
 		return value, exists, nil
 	}
 	e.shared.latency.reads.Add(1)
+	if !m.Walk && m.Recheck {
+		if value, ok, err := e.getCached(e.read, nil, m.Key); err != errMissed {
+			return value, ok, err
+		}
+	}
 	return e.load(e.read, nil, m, 1)
 }
 

@@ -61,6 +61,7 @@ type Engine struct {
 	unchecked           atomic.Int64 // bytes written since keepMemtables looked
 	sizesItself         bool         // the options name no size for the memtables
 	tablesCached, large bool         // Shared.Run owns them
+	plain               bool         // and this: level 0 is not compressed
 	fileBytes           uint64       // and this
 	sharedFiles         int          // its part of SharedOptions.OpenFiles
 

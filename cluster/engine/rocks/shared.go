@@ -11,6 +11,7 @@ import (
 	"github.com/linxGnu/grocksdb"
 
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/engine/iobudget"
 )
 
 // SharedOptions configure the resources that all databases of a node share. The zero value suits a
@@ -41,6 +42,8 @@ type SharedOptions struct {
 	OpenFiles int
 	// WriteBytesPerSecond limits the writes of flushes and compactions; unlimited if zero.
 	WriteBytesPerSecond uint64
+	// Disk paces reads, flushes and compactions. Run runs it. It may be nil.
+	Disk *iobudget.Budget
 }
 
 const usualMemtables, usualGathered = 256 << 20, 64 << 20
@@ -116,10 +119,8 @@ func NewShared(options SharedOptions) *Shared {
 	if n := options.CompactionThreads; n > s.env.GetLowPriorityBackgroundThreads() {
 		s.env.SetLowPriorityBackgroundThreads(n)
 	}
-	if options.WriteBytesPerSecond > 0 {
-		const refillMicroseconds, fairness = 100_000, 10
-		s.limiter = grocksdb.NewRateLimiter(int64(options.WriteBytesPerSecond), refillMicroseconds, fairness)
-	}
+	const refillMicroseconds, fairness = 10_000, 10
+	s.limiter = grocksdb.NewRateLimiter(int64(options.mostWritten()), refillMicroseconds, fairness)
 	return s
 }
 
@@ -196,9 +197,7 @@ func (s *Shared) Close() error {
 	for _, native := range s.mu.native {
 		native.Destroy()
 	}
-	if s.limiter != nil {
-		s.limiter.Destroy()
-	}
+	s.limiter.Destroy()
 	s.readers.close()
 	s.budget.Destroy()
 	s.cache.Destroy()

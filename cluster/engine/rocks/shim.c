@@ -10,6 +10,18 @@ extern int Java_org_rocksdb_RocksDB_version(void* environment, void* class);
 
 int zankv_version(void) { return Java_org_rocksdb_RocksDB_version(NULL, NULL); }
 
+// The same holds for a rate limiter that is in use. In both interfaces, it is the address of a shared_ptr.
+extern void Java_org_rocksdb_RateLimiter_setBytesPerSecond(void* environment, void* class, int64_t limiter, int64_t bytes);
+extern int64_t Java_org_rocksdb_RateLimiter_getTotalBytesThrough(void* environment, void* class, int64_t limiter);
+
+void zankv_limiter_set(rocksdb_ratelimiter_t* limiter, int64_t bytes_per_second) {
+  Java_org_rocksdb_RateLimiter_setBytesPerSecond(NULL, NULL, (intptr_t)limiter, bytes_per_second);
+}
+
+int64_t zankv_limiter_passed(rocksdb_ratelimiter_t* limiter) {
+  return Java_org_rocksdb_RateLimiter_getTotalBytesThrough(NULL, NULL, (intptr_t)limiter);
+}
+
 void zankv_free(void* p) { free(p); }
 
 struct zankv_health {

@@ -27,6 +27,10 @@ void zankv_health_destroy(zankv_health* health);
 // Returns a copy of the first background error, which the caller frees, or NULL.
 char* zankv_health_error(zankv_health* health);
 
+void zankv_limiter_set(rocksdb_ratelimiter_t* limiter, int64_t bytes_per_second);
+// Returns the bytes that have passed a limiter.
+int64_t zankv_limiter_passed(rocksdb_ratelimiter_t* limiter);
+
 // The ways to read: from the disk if necessary, the same without filling the cache, or from the caches alone.
 enum { zankv_blocking = 1, zankv_sweeping = 2, zankv_cached = 3 };
 

@@ -1,0 +1,217 @@
+package iobudget
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
+)
+
+// world is a disk that serves requests in order, with a budget and a light client.
+type world struct {
+	*Budget
+	t       *testing.T
+	ctx     context.Context
+	running sync.WaitGroup
+
+	mu             sync.Mutex
+	speed          float64 // 1 is 3000 operations and 125 MiB a second
+	free           time.Time
+	busy           time.Duration
+	waits          []time.Duration // of the light client
+	written, limit uint64
+	owed           float64 // bytes that compactions have yet to write
+}
+
+const stallAt = 2 << 30
+
+func run(t *testing.T, scene func(w *world)) {
+	testkit.Bubble(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		w := &world{Budget: New(128), t: t, ctx: ctx, speed: 1, limit: Unlimited}
+		defer w.running.Wait()
+		defer cancel()
+		w.running.Go(func() { w.Run(ctx, w) })
+		w.repeat(4, func() {
+			began := time.Now()
+			w.write(100)
+			w.locked(func() { w.waits = append(w.waits, time.Since(began)) })
+			time.Sleep(20 * time.Millisecond)
+		})
+		time.Sleep(time.Second)
+		scene(w)
+	})
+}
+
+func (w *world) locked(do func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	do()
+}
+
+func (w *world) Written() (n uint64) { w.locked(func() { n = w.written }); return n }
+func (w *world) Debt() (d float64)   { w.locked(func() { d = min(max(w.owed, 0)/stallAt, 1) }); return d }
+func (w *world) Limit(n uint64)      { w.locked(func() { w.limit = n }) }
+
+func (w *world) repeat(goroutines int, do func()) {
+	for range goroutines {
+		w.running.Go(func() {
+			for w.ctx.Err() == nil {
+				do()
+			}
+		})
+	}
+}
+
+func (w *world) use(bytes int) (took time.Duration) {
+	w.locked(func() {
+		serving := time.Duration(max(1.0/3000, float64(bytes)/(125<<20)) / w.speed * 1e9)
+		took = max(time.Until(w.free), 0) + serving
+		w.free, w.busy = time.Now().Add(took), w.busy+serving
+	})
+	time.Sleep(took + time.Millisecond)
+	return took + time.Millisecond
+}
+
+func (w *world) write(bytes int) {
+	admitted := make(chan func(), 1)
+	w.AdmitWrites(bytes, func(end func()) { admitted <- end })
+	defer (<-admitted)()
+	w.NoteSync(int64(bytes), w.use(bytes))
+}
+
+func (w *world) read() {
+	defer w.ForRead(Batch).End()
+	w.NoteRead(w.use(8 << 10))
+}
+
+func (w *world) compact(threads int) {
+	w.repeat(threads, func() {
+		took, limit := w.use(StepBytes), uint64(0)
+		w.locked(func() { w.written, w.owed, limit = w.written+StepBytes, max(w.owed-StepBytes, 0), w.limit })
+		time.Sleep(time.Duration(threads)*StepBytes*time.Second/time.Duration(limit) - took)
+	})
+}
+
+// want lets the budget settle, and then checks the light client's p99 and the share of the time that the disk works.
+func (w *world) want(p99 time.Duration, busy float64) {
+	w.t.Helper()
+	const watched = 8 * time.Second
+	time.Sleep(3 * time.Second)
+	w.locked(func() { w.waits, w.busy = nil, 0 })
+	time.Sleep(watched)
+	w.locked(func() {
+		slices.Sort(w.waits)
+		if got, share := w.waits[len(w.waits)*99/100], w.busy.Seconds()/watched.Seconds(); got > p99 || share < busy {
+			w.t.Errorf("p99 is %v, and the disk works %.2f of the time; want %v and %.2f", got, share, p99, busy)
+		}
+	})
+}
+
+func TestWindowFollowsTheDisk(t *testing.T) {
+	run(t, func(w *world) {
+		w.repeat(128, w.read)
+		w.want(10*time.Millisecond, 0.95)
+		if s := w.Strain(); s.Operations < 1500 || !s.ByOperations() {
+			t.Errorf("the strain is %+v", s)
+		}
+		for _, speed := range []float64{3, 0.7} {
+			w.locked(func() { w.speed = speed })
+			w.want(10*time.Millisecond, 0.95)
+		}
+	})
+}
+
+//zankv:test system
+func TestLastingQueueDoesNotBecomeUsual(t *testing.T) {
+	run(t, func(w *world) {
+		w.repeat(128, w.read)
+		time.Sleep(7 * usualFor)
+		w.want(10*time.Millisecond, 0.95)
+	})
+}
+
+func TestNoClassStarves(t *testing.T) {
+	run(t, func(w *world) {
+		steps := map[bool]int{}
+		w.repeat(64, w.read)
+		for _, urgent := range []bool{true, false} {
+			w.repeat(16, func() {
+				w.Step(urgent, func() { w.use(StepBytes) })
+				w.locked(func() { steps[urgent]++ })
+			})
+		}
+		w.want(20*time.Millisecond, 0.95)
+		w.locked(func() {
+			if least := 11 * (20 << 20) / StepBytes; steps[true] < least || steps[false] < least/4 {
+				t.Errorf("steps by urgency: %v", steps)
+			}
+		})
+	})
+}
+
+func TestManyCompactionsGiveWay(t *testing.T) {
+	run(t, func(w *world) {
+		w.compact(16)
+		w.want(25*time.Millisecond, 0.7)
+	})
+}
+
+func TestFastDiskLimitsNothing(t *testing.T) {
+	run(t, func(w *world) {
+		w.locked(func() { w.speed, w.owed = 40, 100*stallAt })
+		w.repeat(64, w.read)
+		w.compact(4)
+		w.use(400 << 20) // a hiccup
+		time.Sleep(time.Second)
+		w.locked(func() {
+			if w.limit != Unlimited || w.Tight() || w.ForStep(Sweep) != (Turn{}) {
+				t.Errorf("compactions may write %d bytes a second; tight: %t", w.limit, w.Tight())
+			}
+		})
+		w.window.mu.Lock()
+		defer w.window.mu.Unlock()
+		if w.window.size < 64 {
+			t.Errorf("the window has %d reads", w.window.size)
+		}
+	})
+}
+
+func TestHeavyWritersTakeTurns(t *testing.T) {
+	run(t, func(w *world) {
+		for range 2 {
+			w.AdmitWrites(heavyRoom, func(func()) {}) // their partition hangs
+		}
+		w.repeat(32, func() { w.write(500 << 10) })
+		w.want(20*time.Millisecond, 0.95)
+	})
+}
+
+// Each written byte costs five more in compactions, so the disk takes about 20 MiB a second.
+func TestWritersSlowDownBeforeAStall(t *testing.T) {
+	run(t, func(w *world) {
+		const pipeline = 200 << 10
+		sent := 0
+		w.compact(2)
+		w.repeat(8, func() {
+			w.write(pipeline)
+			w.locked(func() { w.owed, sent = w.owed+5*pipeline, sent+pipeline })
+		})
+		for second := range 60 {
+			time.Sleep(time.Second)
+			w.locked(func() {
+				if sent < 4<<20 || w.owed >= stallAt {
+					t.Errorf("second %d: %d bytes were written, and %.0f are owed", second, sent, w.owed)
+				}
+				sent = 0
+			})
+		}
+		w.want(20*time.Millisecond, 0.9)
+		if s := w.Strain(); s.Bytes < 80<<20 || s.ByOperations() {
+			t.Errorf("the strain is %+v", s)
+		}
+	})
+}
