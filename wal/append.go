@@ -31,18 +31,19 @@ type Update struct {
 
 // writer writes frames. mu guards all its fields.
 type writer struct {
-	mu      ioLock
-	l       *Log
-	life    uint64
-	first   bool   // the next frame is the first of this life
-	seq     uint64 // number of the last frame
-	active  *segment
-	summary *summary    // of active
-	direct  *directFile // active's file; may be nil
-	off     int64
-	dirty   bool // frames were written since the last sync
-	closed  bool
-	limit   int // bytes of records after which a frame is written out
+	mu       ioLock
+	l        *Log
+	life     uint64
+	first    bool   // the next frame is the first of this life
+	seq      uint64 // number of the last frame
+	active   *segment
+	summary  *summary    // of active
+	direct   *directFile // active's file; may be nil
+	off      int64
+	dirty    bool  // frames were written since the last sync
+	unsynced int64 // their bytes
+	closed   bool
+	limit    int // bytes of records after which a frame is written out
 
 	at      int64
 	buf     []byte
@@ -306,7 +307,7 @@ func (w *writer) write(beforeSync bool) error {
 	w.seq++
 	w.off += size
 	w.active.written.Store(w.off)
-	w.first, w.dirty = false, true
+	w.first, w.dirty, w.unsynced = false, true, w.unsynced+size
 	w.l.stats.frame(size)
 	w.buf = w.buf[:frameHeaderSize]
 	if durable {
@@ -385,9 +386,12 @@ func (w *writer) sync() error {
 
 // noteSync records that all frames are durable.
 func (w *writer) noteSync(start time.Time) error {
-	w.l.stats.sync(time.Since(start))
+	took := time.Since(start)
+	if w.l.stats.sync(took); w.l.opts.OnSync != nil {
+		w.l.opts.OnSync(w.unsynced, took)
+	}
 	w.l.synced.Store(w.seq)
-	w.dirty = false
+	w.dirty, w.unsynced = false, 0
 	if err := w.l.bound.setDurable(w.seq, w.life); err != nil {
 		return w.l.poison(err)
 	}

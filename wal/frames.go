@@ -30,7 +30,7 @@ func (w *window) writtenFrame(s *segment, off int64) (frameHeader, []byte, error
 
 // eachFrame checks all frames of a file that is complete, and passes them to f.
 func eachFrame(s *segment, f func(frameHeader, []byte) error) error {
-	win := window{chunk: largeBuffer}
+	win := window{chunk: largeBuffer, patient: true}
 	for off := int64(segmentHeaderSize); off < s.written.Load(); {
 		h, b, err := win.writtenFrame(s, off)
 		if err != nil {

@@ -7,6 +7,8 @@ import (
 	"os"
 	"syscall"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/filelock"
 )
@@ -58,6 +60,7 @@ func wrapOS(f *os.File, err error) (File, error) {
 	if err != nil {
 		return nil, err
 	}
+	osFile{f}.advise(0, 0, unix.FADV_RANDOM) // the kernel would read megabytes ahead, all at once
 	return osFile{f}, nil
 }
 
@@ -128,4 +131,11 @@ func (f osFile) Size() (int64, error) {
 		return 0, err
 	}
 	return st.Size(), nil
+}
+
+// advise is fadvise. It ignores errors, also that of a closed file.
+func (f osFile) advise(off, n int64, advice int) {
+	if raw, err := f.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _ = unix.Fadvise(int(fd), off, n, advice) })
+	}
 }

@@ -51,6 +51,11 @@ type Options struct {
 	// FreeBytes makes Open free so much disk space before it writes anything, as far as the oldest segments have
 	// only settled entries. GroupStats.DamagedIndex tells each group which entries it has lost.
 	FreeBytes int64
+	// OnSync is told the size and the time of each sync of appended frames. It must not block, and may be nil.
+	OnSync func(bytes int64, took time.Duration)
+	// Step calls do when the disk has time for work that no append waits for: a read or a write of
+	// about 256 KiB. Urgent work has to keep up with the appends. If Step is nil, all work is done at once.
+	Step func(urgent bool, do func())
 }
 
 func (o *Options) setDefaults() error {
@@ -61,6 +66,9 @@ func (o *Options) setDefaults() error {
 	o.Logger = cmp.Or(o.Logger, slog.Default())
 	if o.FS == nil {
 		o.FS = OS
+	}
+	if o.Step == nil {
+		o.Step = func(_ bool, do func()) { do() }
 	}
 	if o.Now == nil {
 		o.Now = time.Now
@@ -82,7 +90,7 @@ type Log struct {
 	segs    segments
 	bound   bound
 	keeper  keeper
-	pages   pageCache
+	disk    disk
 	index   indexBudget
 	cached  atomic.Int64
 	diskCap atomic.Int64  // Options.MaxDiskBytes, or what has replaced it
@@ -117,7 +125,7 @@ func Open(o Options) (*Log, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
 	}
-	l := &Log{opts: o}
+	l := &Log{opts: o, disk: disk{step: o.Step}}
 	l.groups.m = make(map[uint64]*Group)
 	l.compactor.l, l.segs.nominal = l, o.SegmentBytes
 	l.diskCap.Store(o.MaxDiskBytes)
@@ -125,7 +133,7 @@ func Open(o Options) (*Log, error) {
 	l.index.dist.Store(minMarkDistance)
 	l.keeper = keeper{
 		fs: o.FS, dir: o.Dir, size: o.SegmentBytes, spares: max(o.RecycleSegments, 0), prezero: !o.NoPrezero, log: o.Logger,
-		poison: func(err error) { l.poison(err) }, failure: l.Err, synced: l.synced.Load, pages: &l.pages,
+		poison: func(err error) { l.poison(err) }, failure: l.Err, synced: l.synced.Load, disk: &l.disk,
 	}
 	l.keeper.retirer = retirer{k: &l.keeper, release: l.bound.setOldest}
 	if err := l.open(); err != nil {
@@ -153,7 +161,7 @@ func (l *Log) open() (err error) {
 		return err
 	}
 	l.writer.start(l, binary.LittleEndian.Uint64(life[:]))
-	l.pages.start()
+	l.disk.pages.start()
 	l.keeper.start()
 	l.started = true
 	return nil

@@ -30,7 +30,7 @@ func (c *pageCache) note(s *segment, off, n int64) {
 	file, ok := s.f.(osFile)
 	for number := off / cachedBlockBytes; ok && number*cachedBlockBytes < off+n; number++ {
 		if old, full := c.use(fileBlock{file, number}); full {
-			old.drop()
+			old.file.advise(old.number*cachedBlockBytes, cachedBlockBytes, unix.FADV_DONTNEED)
 		}
 	}
 }
@@ -48,13 +48,4 @@ func (c *pageCache) use(b fileBlock) (old fileBlock, full bool) {
 	}
 	c.blocks = append(c.blocks, b)
 	return old, full
-}
-
-// drop is only advice, and the file may be closed. So it ignores errors.
-func (b fileBlock) drop() {
-	if raw, err := b.file.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			_ = unix.Fadvise(int(fd), b.number*cachedBlockBytes, cachedBlockBytes, unix.FADV_DONTNEED)
-		})
-	}
 }

@@ -54,7 +54,7 @@ type keeper struct {
 	failure func() error
 	// synced returns the last durable frame, for a new segment's header.
 	synced  func() uint64
-	pages   *pageCache
+	disk    *disk
 	retirer retirer
 
 	mu struct {
@@ -209,7 +209,7 @@ func (k *keeper) prepare() (*segment, error) {
 		k.poison(err)
 		return nil, errors.Join(err, s.f.Close())
 	}
-	next := &segment{id: id, name: name, f: s.f, size: s.size, seed: seed(id), pages: k.pages}
+	next := &segment{id: id, name: name, f: s.f, size: s.size, seed: seed(id), disk: k.disk}
 	next.written.Store(segmentHeaderSize)
 	return next, nil
 }

@@ -29,6 +29,9 @@ func (g *Group) NewReader(from uint64) *Reader {
 // caller can bound the memory of many readers. An error of allocate is returned by Next.
 func (r *Reader) AllocateWith(allocate func(n int) ([]byte, error)) { r.s.win.allocate = allocate }
 
+// Yield says that the reader needn't keep up with the appends, so that its reads aren't urgent (Options.Step).
+func (r *Reader) Yield() { r.s.win.patient = true }
+
 // Index returns the index of the next entry to be read.
 func (r *Reader) Index() uint64 { return r.s.next }
 

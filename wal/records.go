@@ -7,7 +7,7 @@ import (
 // A cursor's reads double in size for as long as it goes through the file without a jump.
 const (
 	minChunk = 4 << 10
-	maxChunk = 256 << 10
+	maxChunk = stepBytes
 )
 
 // recordCursor walks through the records of a file. It checks only the entries that it is asked for.

@@ -20,12 +20,12 @@ const (
 // segment is one file of the log. Its id and name never change: a recycled file becomes a new
 // segment.
 type segment struct {
-	id    uint64
-	name  string
-	f     File
-	pages *pageCache
-	size  int64
-	seed  uint32
+	id   uint64
+	name string
+	f    File
+	disk *disk
+	size int64
+	seed uint32
 	// start is the size of all earlier segments, counted from the oldest one at Open. A side file has 0.
 	start int64
 	// side says that this is a side file. entryBytes is the size of its entries, retained or not.
@@ -62,7 +62,7 @@ func parseSegmentName(name string) (id uint64, ok bool) {
 
 // openFile opens a segment or a side file, and takes all of it as written. A damaged file comes back as lost.
 func (l *Log) openFile(path string, id uint64) (s *segment, err error) {
-	s = &segment{id: id, name: path, seed: seed(id), pages: &l.pages}
+	s = &segment{id: id, name: path, seed: seed(id), disk: &l.disk}
 	f, err := l.opts.FS.Open(path)
 	if err == nil {
 		s.f = f

@@ -59,7 +59,7 @@ type sideWriter struct {
 }
 
 // sideFrameBytes is the size at which a side file's frame ends, and at which frames are written out.
-const sideFrameBytes = 256 << 10
+const sideFrameBytes = stepBytes
 
 func (l *Log) createSideFile(id uint64) (*sideWriter, error) {
 	life := rand.Uint64()
@@ -69,7 +69,7 @@ func (l *Log) createSideFile(id uint64) (*sideWriter, error) {
 		return nil, err
 	}
 	return &sideWriter{
-		file:    &segment{id: id, name: name, f: f, seed: seed(id), side: true, pages: &l.pages},
+		file:    &segment{id: id, name: name, f: f, seed: seed(id), side: true, disk: &l.disk},
 		summary: l.newSummary(), life: life, frame: make([]byte, frameHeaderSize), sealed: encodeSegmentHeader(id, 0),
 	}, nil
 }
@@ -100,26 +100,22 @@ func (w *sideWriter) sealFrame() error {
 	return w.summary.addFrame(w.file.name, h, b)
 }
 
-// sideSyncBytes bounds a side file's unsynced bytes, so that the log's own syncs don't queue behind them.
-const sideSyncBytes = 4 << 20
-
-func (w *sideWriter) writeOut() error {
-	before := w.file.size
-	_, err := w.file.f.WriteAt(w.sealed, before)
-	w.file.size, w.sealed = before+int64(len(w.sealed)), w.sealed[:0]
-	if err != nil || before/sideSyncBytes == w.file.size/sideSyncBytes {
-		return err
-	}
-	return w.file.f.Sync()
+// writeOut syncs each step, so that the log's own syncs don't queue behind many of them.
+func (w *sideWriter) writeOut() (err error) {
+	w.file.disk.step(true, func() {
+		if _, err = w.file.f.WriteAt(w.sealed, w.file.size); err == nil {
+			err = w.file.f.Sync()
+		}
+	})
+	w.file.size, w.sealed = w.file.size+int64(len(w.sealed)), w.sealed[:0]
+	return err
 }
 
 // finish makes the file's content durable.
 func (w *sideWriter) finish() error {
-	if err := cmp.Or(w.sealFrame(), w.writeOut()); err != nil {
-		return err
-	}
+	err := cmp.Or(w.sealFrame(), w.writeOut())
 	w.file.written.Store(w.file.size)
-	return w.file.f.Sync()
+	return err
 }
 
 // sidePart is one group's part of a side file.

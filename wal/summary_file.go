@@ -193,7 +193,7 @@ func (k *keeper) writeSummaries() {
 }
 
 func (k *keeper) writeSummary(seg *segment, b []byte) {
-	seg.pages.note(seg, 0, seg.written.Load()) // not all frames are written past the page cache
+	seg.disk.pages.note(seg, 0, seg.written.Load()) // not all frames are written past the page cache
 	f, err := k.fs.Create(seg.name + summarySuffix)
 	if err == nil {
 		_, err = f.WriteAt(b, 0)

@@ -12,6 +12,8 @@ type window struct {
 	start int64 // offset of buf[0]
 	chunk int   // bytes to read at a time
 	read  int64 // bytes read so far
+	// patient says that the reads are not urgent; see Options.Step.
+	patient bool
 	// allocate provides the buffers above largeBuffer. If it is nil, they are made at once.
 	allocate func(n int) ([]byte, error)
 }
@@ -60,8 +62,7 @@ func (w *window) load(s *segment, off int64, n int, end int64) error {
 	}
 	w.buf, w.start = w.buf[:want], off
 	kept := copy(w.buf, begun)
-	got, err := s.f.ReadAt(w.buf[kept:], off+int64(kept))
-	s.pages.note(s, off, int64(want))
+	got, err := s.read(w.buf[kept:], off+int64(kept), !w.patient)
 	w.read += int64(got)
 	got += kept
 	w.buf = w.buf[:got]

@@ -54,6 +54,9 @@ func (s *subscription) serve(ctx context.Context) error {
 		return err
 	}
 	defer c.close()
+	if r, ok := c.reader.(interface{ Yield() }); ok && !s.req.Follow {
+		r.Yield()
+	}
 	s.hold = holdLog(ctx, s.src, c.at.Index)
 	defer s.hold.Release()
 	c.switched = false
