@@ -151,8 +151,8 @@ func runNode(c *cli.Context) (err error) {
 		Etcd: conf.EtcdAddresses, Drivers: store.Drivers(),
 		SyncRole: syncRole(conf, shared.Parts.Changefeeds, tls, log), ProbeDisk: true, AuditFile: conf.AuditLogFile,
 		Memory: shared.Parts, Guard: shared.Guard, Gauge: shared.Gauge, EngineMemory: shared.Rocks.Use,
-		EngineReads: shared.Rocks.ReadStats,
-		Tick:        time.Duration(conf.TickMS) * time.Millisecond, ElectionTicks: conf.ElectionTick,
+		EngineReads: shared.Rocks.ReadStats, Disk: shared.Disk,
+		Tick: time.Duration(conf.TickMS) * time.Millisecond, ElectionTicks: conf.ElectionTick,
 		MaxClients: conf.MaxClients, IdleTimeout: conf.IdleTimeout(), SlowCommands: conf.SlowCommands(),
 		LogDiskBytes: conf.WALMaxDiskBytes,
 		Retention: partition.Retention{

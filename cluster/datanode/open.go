@@ -97,6 +97,7 @@ func (n *Node) openRaft() (err error) {
 		WAL: wal.Options{
 			SegmentBytes: o.LogSegmentBytes, CacheBytes: o.Memory.LogCache, IndexBytes: o.Memory.LogIndex,
 			Logger: o.Logger, FS: o.LogFS, FreeBytes: volumes.LackingForStart(o.LogSegmentBytes),
+			OnSync: o.Disk.NoteSync, Step: o.Disk.Step,
 		},
 	})
 	if err != nil {
@@ -249,7 +250,7 @@ func (n *Node) wireMonitor(started time.Time) {
 	n.health = monitor.NewHealth(monitor.HealthOptions{
 		Self: n.self, Meta: n.known, Table: n.table, Log: n.log, Raft: n.raft, Space: n.space, Latency: n.latency,
 		Front: n.front, Gate: n.gate, Keeper: n.keeper, Scrubs: n.admin.Scrubs, Clocks: n.clocks, Feeds: n.knownFeeds,
-		EngineReads: o.engineReads, Auth: n.auth, Fitness: n.fitness,
+		EngineReads: o.engineReads, Disk: o.Disk, Auth: n.auth, Fitness: n.fitness,
 	})
 	n.stats = monitor.Stats{
 		Self: n.self, ClusterID: o.ClusterID, Started: started, Now: o.clock(), Meta: n.known, Table: n.table,

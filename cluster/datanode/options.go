@@ -19,6 +19,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/georep"
 	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/engine/iobudget"
 	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/partition"
@@ -66,6 +67,8 @@ type Options struct {
 	EngineMemory func() memory.Parts
 	// EngineReads describes the reads of the engines. It may be nil.
 	EngineReads func() engine.ReadStats
+	// Disk is the budget that the engines use, too. It may be nil.
+	Disk *iobudget.Budget
 	// LogDiskBytes caps the log's disk space (default: a quarter of the disk, at most 16 GiB). It
 	// overrides every reason to keep entries. A lack of free space lowers it.
 	LogDiskBytes int64

@@ -2,7 +2,6 @@ package datanode
 
 import (
 	"path/filepath"
-	"time"
 
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
@@ -35,18 +34,13 @@ func (n *Node) newTransport() *transport.Transport {
 	o := &n.opts
 	link := transport.Options{
 		Self: transport.NodeID(n.id), Cluster: o.ClusterID, Listener: n.auth.Rules.Listener(o.Listeners.Raft),
-		Resolve: n.raftAddress, Dial: o.Dial, Logger: o.Logger, LogSyncs: n.logSyncs, QueueBytes: o.Memory.Queue,
+		Resolve: n.raftAddress, Dial: o.Dial, Logger: o.Logger, QueueBytes: o.Memory.Queue,
+		Step:   func(do func()) { o.Disk.Step(true, do) },
 		Claim:  func(dir string, bytes uint64) error { return n.space.Claim(filepath.Base(filepath.Dir(dir)), bytes) },
 		Answer: func(question []byte) ([]byte, error) { return n.front.ReadPoints(question) },
 	}
 	o.Snapshots.configure(&link, o.DataDir, n.known.TLSModes)
 	return transport.New(link, handler{n})
-}
-
-// logSyncs is transport.Options.LogSyncs.
-func (n *Node) logSyncs() (count uint64, took time.Duration) {
-	s := n.log.Stats()
-	return s.Syncs, s.SyncTime
 }
 
 // raftAddress returns the address of a node's raft transport.

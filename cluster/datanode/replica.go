@@ -27,6 +27,7 @@ func (h replicaHost) ReplicaOptions(m *meta.Namespace, number int) partition.Opt
 		Settings: h.Settings(m), SyncerOnly: o.SyncerOnly, StartClosed: o.StartClosed,
 		HomeRole: n.roles.HomeRole(m), HomeOrder: n.roles.HomeOrder(m),
 		Limits: &o.Limits, MaxEventBytes: o.Limits.Event, FlightBytes: int(o.Memory.Writes), DiskFull: n.space.Refusal,
+		Disk:  o.Disk,
 		Cache: n.cache, LargeWrites: n.large, ExpiryBudget: &n.expiry, BuildPace: &n.builds,
 		Cursors:  resp.ScriptCursors{Server: n.front, Namespace: id.Namespace},
 		Observer: front, ScriptHost: front, TopKeysOff: n.admin.Surveys.TopKeysOff(m.Name),

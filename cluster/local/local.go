@@ -310,7 +310,7 @@ func (c *Cluster) startNode(ctx, running context.Context, i int) error {
 		Etcd: []string{c.etcd.Endpoint()}, Drivers: store.Drivers(),
 		OpenEngine: c.openEngine, EngineName: rocks.Library(),
 		Memory: c.shared.Parts, Guard: c.shared.Guard, Gauge: c.shared.Gauge, EngineMemory: c.shared.Rocks.Use,
-		EngineReads: c.shared.Rocks.ReadStats,
+		EngineReads: c.shared.Rocks.ReadStats, Disk: c.shared.Disk,
 		Limits:      command.Limits{Batch: c.shared.Parts.Elements(command.DefaultLimits.Batch)},
 		Replication: c.opts.Replication, ClockOffset: c.opts.ClockOffset, SyncerOnly: c.opts.SyncerOnly, StartClosed: c.opts.StartClosed,
 		NodesInProcess: c.opts.Nodes, LogLevel: c.opts.LogLevel,

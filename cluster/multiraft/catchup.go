@@ -83,8 +83,8 @@ func (g *Group) entriesToSend(lo, hi uint64) ([]raftpb.Entry, error) {
 	return entries, nil
 }
 
-// sendMore makes raft ask again for the entries that it has wanted for a follower's last answer. Raft offers no other way
-// than another answer. This one has no context, so it confirms neither a read nor the lease.
+// sendMore makes raft ask again for the entries that it has wanted for a follower's last answer. Raft offers no other
+// way than another answer. This one has no context, so it confirms neither a read nor the lease.
 func (g *Group) sendMore(follower uint64) {
 	if g.known.Leading && !g.givenUp {
 		m := raftpb.Message{Type: raftpb.MsgHeartbeatResp, From: follower, To: g.cfg.Replica, Term: g.known.Term}

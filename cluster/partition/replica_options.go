@@ -8,6 +8,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/engine/iobudget"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/partition/intake"
@@ -71,6 +72,8 @@ type Options struct {
 	// replica asks for it when its group is short of space; "" means that other nodes are.
 	// Default: always "".
 	DiskFull func() string
+	// Disk slows down clients that write more than the disk takes. It may be nil.
+	Disk *iobudget.Budget
 
 	Observer   Observer   // may be nil
 	ScriptHost ScriptHost // nil: scripts can't ask about the node, and their messages count no subscribers

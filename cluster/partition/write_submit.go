@@ -16,6 +16,33 @@ func (r *Replica) Submit(reqs []*command.Request, done func()) {
 		}()
 		return
 	}
+	if !r.opts.Disk.Tight() {
+		r.admit(reqs, done)
+		return
+	}
+	r.opts.Disk.AdmitWrites(writtenBytes(reqs), func(end func()) {
+		r.admit(reqs, func() {
+			end()
+			done()
+		})
+	})
+}
+
+// writtenBytes returns the size of the requests that write. It is 0 if one may block: CLIENT UNBLOCK must find that in
+// the replica.
+func writtenBytes(reqs []*command.Request) (bytes int) {
+	for _, req := range reqs {
+		if flags := demands(req); flags&command.Blocking != 0 {
+			return 0
+		} else if flags&command.Write != 0 {
+			bytes += size(req)
+		}
+	}
+	return bytes
+}
+
+// admit submits a lane when there is memory for its large writes.
+func (r *Replica) admit(reqs []*command.Request, done func()) {
 	bytes, large := largeBytes(reqs), r.opts.LargeWrites
 	if bytes == 0 || large == nil {
 		r.submit(reqs, done)
@@ -41,7 +68,7 @@ func (r *Replica) Submit(reqs []*command.Request, done func()) {
 	}()
 }
 
-// submit is Submit without the bound for large writes.
+// submit hands a lane to the replica's goroutine.
 func (r *Replica) submit(reqs []*command.Request, done func()) {
 	l := &lane{reqs: reqs, done: done, arrived: time.Now(), reads: r.fetchKeys(reqs)}
 	added, problem := r.box.addLane(l)

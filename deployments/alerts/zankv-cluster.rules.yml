@@ -409,6 +409,15 @@ groups:
           summary: "Reads from the disk limit node {{ $labels.node }}"
           action: "Give the node more memory, give its disk more IOPS, or add nodes."
 
+      - alert: ZanKVDiskSaturated
+        expr: max by (node) (zankv_health_finding{code="disk-saturated"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The disk of node {{ $labels.node }} is at a limit, so its heaviest clients are slowed down"
+          action: "GET /health says whether operations or bytes are the limit. Raise that limit of the disk, or add nodes."
+
       - alert: ZanKVClientMemory
         expr: max by (node) (zankv_health_finding{code="client-memory"}) > 0
         for: 1m

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/script"
+	"github.com/zankv/zankv/cluster/engine/iobudget"
 	"github.com/zankv/zankv/cluster/engine/rocks"
 	"github.com/zankv/zankv/cluster/memory"
 )
@@ -32,6 +33,7 @@ type Options struct {
 type Memory struct {
 	Parts memory.Parts
 	Rocks *rocks.Shared
+	Disk  *iobudget.Budget
 	Gauge memory.Gauge
 	Guard *memory.Guard // nil for a guest
 
@@ -49,13 +51,16 @@ func Start(o Options) (*Memory, error) {
 		o.Logger.Warn("the settings don't fit the memory", "problem", w)
 	}
 	engine := rocks.Within(parts, engineDescriptors(), cmp.Or(o.LargestValue, command.DefaultLimits.Value))
-	engine.WriteBytesPerSecond = o.WriteBytesPerSecond
+	engine.WriteBytesPerSecond, engine.Disk = o.WriteBytesPerSecond, iobudget.New(engine.MissesAtOnce)
 	if o.MemtableBytes != 0 {
 		engine.MemtableBytes, engine.MostMemtableBytes = o.MemtableBytes, max(engine.MostMemtableBytes, 2*o.MemtableBytes)
 		parts.Memtables = int64(engine.MostMemtableBytes)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	m := &Memory{Parts: parts, Rocks: rocks.NewShared(engine), Gauge: memory.NewGauge(parts.Limit.Bytes), stop: stop}
+	m := &Memory{
+		Parts: parts, Rocks: rocks.NewShared(engine), Disk: engine.Disk, Gauge: memory.NewGauge(parts.Limit.Bytes),
+		stop: stop,
+	}
 	m.running.Go(func() { m.Rocks.Run(ctx) })
 	m.running.Go(func() { memory.Lend(ctx, m.Rocks, parts.Loans.BlockCache, m.Gauge) })
 	if !o.Guest {

@@ -50,6 +50,7 @@ func conditions(p *Picture) (all []Finding) {
 	all = append(all, unfinishedRestores(p)...)
 	all = append(all, imports(p)...)
 	all = append(all, diskSpace(p)...)
+	all = append(all, diskSaturated(p)...)
 	all = append(all, p.Pace.conditions(p)...)
 	all = append(all, slowNode(p)...)
 	all = append(all, cutLines(p)...)

@@ -52,6 +52,7 @@ type Picture struct {
 	// ReadsWaiting and ReadLatency are Waiting and Latency of engine.ReadStats.
 	ReadsWaiting float64
 	ReadLatency  time.Duration
+	Saturation   Saturation
 	// ClientsRefused is when a client last lacked memory.
 	ClientsRefused time.Time
 	// Unresolved lists the host names of live nodes that can't be looked up.

@@ -18,3 +18,13 @@ func TestWaitingReadsAreReported(t *testing.T) {
 		t.Errorf("many reads: %+v", r)
 	}
 }
+
+func TestDiskSaturated(t *testing.T) {
+	for limit, byOperations := range map[string]bool{"limit of operations": true, "limit of bytes": false} {
+		r := new(Watch).Judge(&Picture{Node: 1, Now: time.Now(), Saturation: Saturation{3000, 1 << 20, byOperations}})
+		if !r.Ready || len(r.Findings) != 1 || r.Findings[0].Code != DiskSaturated ||
+			!strings.Contains(r.Findings[0].Reason, limit) {
+			t.Errorf("want the %s: %+v", limit, r)
+		}
+	}
+}

@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"runtime"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // hasOtherName reports whether a file may have more than one name.
@@ -14,16 +16,13 @@ func hasOtherName(info fs.FileInfo) bool {
 	return !ok || st.Nlink > 1
 }
 
-// flush makes the kernel write the step of a file that begins at an offset. It waits only for the
-// step before.
-func flush(f *os.File, from, step int64) {
-	const waitBefore, write, waitAfter = 1, 2, 4 // SYNC_FILE_RANGE_…
-	fd := int(f.Fd())
-	_ = syscall.SyncFileRange(fd, from, 0, write) // errors return with the file's sync
-	if before := max(from-step, 0); before < from {
-		_ = syscall.SyncFileRange(fd, before, from-before, waitBefore|write|waitAfter)
-	}
+// flush has a file written from an offset on, and waits for that. Errors return with the file's sync.
+func flush(f *os.File, from int64) {
+	_ = unix.SyncFileRange(int(f.Fd()), from, 0, unix.SYNC_FILE_RANGE_WRITE_AND_WAIT)
 }
+
+// stopReadahead asks the kernel to read only what the file's reader asks for.
+func stopReadahead(f *os.File) { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM) }
 
 // stepBack gives the calling goroutine a thread of its own, which gets processor time after the
 // node's other threads. The goroutine calls resume at its end. If the thread may not have its old

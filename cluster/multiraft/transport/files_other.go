@@ -12,7 +12,9 @@ import (
 func hasOtherName(fs.FileInfo) bool { return true }
 
 // flush does nothing: the kernel decides when to write.
-func flush(*os.File, int64, int64) {}
+func flush(*os.File, int64) {}
+
+func stopReadahead(*os.File) {}
 
 // stepBack does nothing: only Linux has priorities of threads.
 func stepBack() (resume func()) { return func() {} }

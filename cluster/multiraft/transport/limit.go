@@ -9,9 +9,8 @@ import (
 )
 
 // limit bounds the bytes per second in which files of snapshots leave and reach this node, over
-// all transfers together. It is the operator's, and yield may stay below it.
+// all transfers together. The operator sets it.
 type limit struct {
-	yield  *yield
 	bucket *rate.Limiter
 	mu     struct {
 		sync.Mutex
@@ -23,8 +22,8 @@ type limit struct {
 // burst is how many bytes may be moved at once after a pause.
 const burst = dataStep
 
-func newLimit(perSecond int64, y *yield) *limit {
-	l := &limit{yield: y, bucket: rate.NewLimiter(rate.Inf, burst)}
+func newLimit(perSecond int64) *limit {
+	l := &limit{bucket: rate.NewLimiter(rate.Inf, burst)}
 	l.mu.changed = make(chan struct{})
 	l.set(perSecond)
 	return l
@@ -59,9 +58,6 @@ func (l *limit) wait(ctx context.Context, n int) error {
 	for n > 0 {
 		part := min(n, int(l.step()))
 		if err := l.bucket.WaitN(ctx, part); err != nil {
-			return err
-		}
-		if err := l.yield.wait(ctx, part); err != nil {
 			return err
 		}
 		n -= part

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 )
@@ -10,10 +11,11 @@ import (
 // order.
 //
 // Clients' writes need the same disk at the same time, and each waits for a sync of the log. So
-// the disk gets each block at once, and at most two of them wait for it. Files are synced in
+// the disk gets one block at a time. Files are synced in
 // groups, not one by one: each sync makes the file system commit its journal, which other writes
 // wait for.
 type disk struct {
+	step   stepper
 	blocks chan block
 	free   chan []byte   // buffers to use again
 	failed chan struct{} // closed after the first error
@@ -37,9 +39,9 @@ const (
 	syncGroup   = 32
 )
 
-func newDisk() *disk {
+func newDisk(step stepper) *disk {
 	d := &disk{
-		blocks: make(chan block, blocksAhead), free: make(chan []byte, blocksAhead+2),
+		step: step, blocks: make(chan block, blocksAhead), free: make(chan []byte, blocksAhead+2),
 		failed: make(chan struct{}), ended: make(chan struct{}),
 	}
 	go d.run()
@@ -112,8 +114,11 @@ func (d *disk) take(b block) error {
 	if d.err != nil {
 		return nil
 	}
-	_, err := b.out.Write(b.data)
-	flush(b.out, b.at, int64(len(b.data)))
+	var err error
+	d.step.run(func() {
+		_, err = b.out.Write(b.data)
+		flush(b.out, b.at)
+	})
 	return err
 }
 
@@ -123,4 +128,31 @@ func (d *disk) sync() (err error) {
 	}
 	d.open = d.open[:0]
 	return err
+}
+
+// stepper is Options.Step.
+type stepper func(do func())
+
+func (s stepper) run(do func()) {
+	if s == nil {
+		do()
+	} else {
+		s(do)
+	}
+}
+
+// steppedFile is a file that gives its disk one read at a time.
+type steppedFile struct {
+	io.ReadSeeker
+	step stepper
+}
+
+func (t *Transport) inSteps(f *os.File) io.ReadSeeker {
+	stopReadahead(f)
+	return steppedFile{f, t.opts.Step}
+}
+
+func (f steppedFile) Read(b []byte) (n int, err error) {
+	f.step.run(func() { n, err = f.ReadSeeker.Read(b) })
+	return n, err
 }

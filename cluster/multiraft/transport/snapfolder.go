@@ -139,7 +139,7 @@ func (rc *receiver) holds(f file) (held, error) {
 	if err != nil {
 		return held{}, err
 	}
-	return digest(in, info.Size())
+	return digest(rc.t.inSteps(in), info.Size())
 }
 
 // openFile opens a file to append what follows the held bytes. Without any, it creates the file

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bufio"
 	"crypto/sha256"
 	"errors"
 	"hash/crc32"
@@ -55,6 +56,7 @@ type held struct {
 // have the right name and size by chance. So the digest is a cryptographic one.
 func digest(r io.Reader, size int64) (held, error) {
 	strong, quick := sha256.New(), crc32.New(castagnoli)
+	r = bufio.NewReaderSize(io.LimitReader(r, size), dataStep)
 	if _, err := io.CopyN(io.MultiWriter(strong, quick), r, size); err != nil {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF

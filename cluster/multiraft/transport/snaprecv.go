@@ -184,7 +184,7 @@ func (rc *receiver) answer() error {
 
 // receive writes all files and syncs them and their directory.
 func (rc *receiver) receive() error {
-	rc.disk = newDisk()
+	rc.disk = newDisk(rc.t.opts.Step)
 	err := rc.receiveFiles()
 	if derr := rc.disk.finish(); err == nil {
 		err = derr

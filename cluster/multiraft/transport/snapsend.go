@@ -132,11 +132,12 @@ func (s *sender) stream(manifest []byte) error {
 }
 
 func (s *sender) file(index int, f file) (err error) {
-	in, err := os.Open(filepath.Join(s.dir, f.name))
+	opened, err := os.Open(filepath.Join(s.dir, f.name))
 	if err != nil {
 		return fmt.Errorf("transport: read snapshot: %w", err)
 	}
-	defer func() { _ = in.Close() }()
+	defer func() { _ = opened.Close() }()
+	in := s.t.inSteps(opened)
 	from, err := s.verify(in, index, f)
 	if err != nil {
 		return fmt.Errorf("transport: read snapshot: %w", err)
@@ -161,7 +162,7 @@ func (s *sender) file(index int, f file) (err error) {
 
 // verify compares the bytes that the receiver holds with the file's. If they are equal, it returns
 // them, and in continues behind them. Otherwise the file is sent from its beginning.
-func (s *sender) verify(in *os.File, index int, f file) (from held, err error) {
+func (s *sender) verify(in io.ReadSeeker, index int, f file) (from held, err error) {
 	theirs, ok := s.held[index]
 	if !ok || theirs.size > f.size {
 		return held{}, nil
@@ -179,7 +180,7 @@ func (s *sender) verify(in *os.File, index int, f file) (from held, err error) {
 
 // data sends the file's bytes behind those that the receiver holds, exactly as many as the
 // manifest says. It returns the checksum of the whole file.
-func (s *sender) data(in *os.File, f file, from held) (sum uint32, err error) {
+func (s *sender) data(in io.ReadSeeker, f file, from held) (sum uint32, err error) {
 	sum = from.sum
 	for at := from.size; at < f.size; {
 		step := s.buf[headerSize:][:min(f.size-at, s.t.limit.step())]

@@ -61,9 +61,8 @@ type Options struct {
 	// SnapshotRate bounds the bytes per second in which the files of snapshots leave and reach
 	// this node, over all transfers together. 0 means no limit. See CheckSnapshotLimit.
 	SnapshotRate int64
-	// LogSyncs returns how many syncs of the node's raft log have ended, and how long they took
-	// together. If it is set, snapshots slow down when they make the syncs longer.
-	LogSyncs func() (count uint64, took time.Duration)
+	// Step calls do, which reads or writes up to 256 KiB of a snapshot, when the disk has time for it. nil doesn't wait.
+	Step func(do func())
 	// Stored returns the path of a file that may equal the named one of an incoming snapshot, or
 	// "". dir is the snapshot's folder. The file's content must never change once it is complete.
 	// nil means that there are no such files.
@@ -133,7 +132,7 @@ func New(opts Options, handler Handler) *Transport {
 		opts: opts, handler: handler, ctx: ctx, cancel: cancel,
 		process: randomProcess(), done: make(chan struct{}),
 		outgoing: make(chan struct{}, opts.OutgoingSnapshots),
-		rsyncs:   make(chan struct{}, 1), limit: newLimit(opts.SnapshotRate, newYield(opts.LogSyncs)),
+		rsyncs:   make(chan struct{}, 1), limit: newLimit(opts.SnapshotRate),
 		limits: map[byte]uint32{frameMessages: uint32(max(frameTarget, opts.MaxMessageBytes+maxMessageHead))},
 	}
 	t.log = opts.Logger.With("node", uint64(opts.Self))

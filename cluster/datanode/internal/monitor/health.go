@@ -19,6 +19,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/engine/iobudget"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/placement"
 	"github.com/zankv/zankv/cluster/monitoring/health"
@@ -65,6 +66,7 @@ type HealthOptions struct {
 	Feeds   *feedcache.Cache // may be nil
 
 	EngineReads func() engine.ReadStats
+	Disk        *iobudget.Budget
 }
 
 // Health checks the node and judges the result. One goroutine does the checks. Requests read its
@@ -241,6 +243,8 @@ func (m *Health) Look(ctx context.Context) *health.Picture {
 	p.ClientsRefused = m.o.Front.LackedMemory()
 	reads := m.o.EngineReads()
 	p.ReadsWaiting, p.ReadLatency = reads.Waiting, reads.Latency
+	s := m.o.Disk.Strain()
+	p.Saturation = health.Saturation{Operations: s.Operations, Bytes: s.Bytes, ByOperations: s.ByOperations()}
 	p.Opening = m.o.Table.Opening()
 	patience := healthWait / 2
 	if p.Pace.Hung == "" { // the loop answers between two writes, so a slow disk is no stall
