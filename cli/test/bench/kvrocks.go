@@ -45,6 +45,19 @@ func (k *kvrocksServer) Start(ctx context.Context) (err error) {
 	if k.port, err = freeport.Range(1); err != nil {
 		return err
 	}
+	return k.launch(ctx)
+}
+
+// restartWith restarts the server on its data, with further settings.
+func (k *kvrocksServer) restartWith(ctx context.Context, settings ...string) error {
+	if err := k.process.Stop(ctx); err != nil {
+		return err
+	}
+	k.settings = append(k.settings, settings...)
+	return k.launch(ctx)
+}
+
+func (k *kvrocksServer) launch(ctx context.Context) error {
 	args := append([]string{
 		"--bind", "127.0.0.1", "--port", strconv.Itoa(k.port), "--dir", k.dir, "--log-dir", "stdout",
 		// It would keep up to 16 GiB of old log files for replicas. That costs it nothing but space.

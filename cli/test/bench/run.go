@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cli/test/bench/volume"
 	"github.com/zankv/zankv/cli/test/processes"
 )
 
@@ -74,7 +75,8 @@ func Run(ctx context.Context, o Options) (rep Report, err error) {
 		}
 	}
 	leaveOut("Valkey", o.Valkey == "", durableName, durableTypesName, farLinkName, growthName, headlineName)
-	leaveOut("Kvrocks", o.Kvrocks == "", largeName, largeMemoryName, sustainedName, coldName, headlineName)
+	leaveOut("Kvrocks", o.Kvrocks == "", largeName, largeMemoryName, sustainedName, coldName, volumeName, headlineName)
+	leaveOut("root, FUSE or loop devices", volume.Check() != nil, volumeName)
 	leaveOut("root or /dev/net/tun", processes.CheckLine() != nil,
 		farSwitchName, farRepairName, farLinkName, farWaysName, farToolsName, sickName)
 	systems := systemsOf(sections)

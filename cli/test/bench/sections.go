@@ -111,6 +111,7 @@ func allSections(o *Options) []Section {
 		stopSection(o),
 		sickSection(far),
 		returnSection(o),
+		volumeSection(o),
 		prefixSection(o),
 		indexSection(o),
 		agingSection(o, redis, one),
