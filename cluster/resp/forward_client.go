@@ -85,6 +85,8 @@ type nodeStream struct {
 		flights map[uint64]*flight
 		lastID  uint64
 	}
+
+	misled bool // the address has led to another process; run owns it
 }
 
 // flight is a forwarded lane that isn't answered. The goroutine that removes it from flights, under
@@ -246,6 +248,7 @@ func (p *nodeStream) run() {
 		if err != nil && !left && p.f.ctx.Err() == nil && !p.down.Swap(true) {
 			p.f.srv.opt.Logger.Warn("forwarding to a node broke off", "address", p.addr, "error", err)
 		}
+		p.misled = p.misled || direct.Misdirected(err)
 		p.fail(left || direct.Misdirected(err))
 	}
 }
@@ -257,6 +260,15 @@ func (p *nodeStream) stream() error {
 	stream, err := forwardpb.NewForwardClient(p.conn).Exchange(ctx)
 	if err != nil {
 		return err
+	}
+	if p.misled {
+		// gRPC may not know yet that the connection was closed for that, and a write on it would have no known outcome.
+		// So an empty lane goes first, which every node refuses. Recv returns the error of Send, too.
+		_ = stream.Send(&forwardpb.Request{Lanes: []*forwardpb.Lane{{}}})
+		if _, err := stream.Recv(); err != nil {
+			return err
+		}
+		p.misled = false
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- p.receive(stream) }()
