@@ -197,9 +197,9 @@ func (b *Budget) adapt(now time.Time, seconds float64, upkeep Upkeep) {
 // limitUpkeep cuts the throughput of flushes and compactions if the queue is twice as long as tolerated. So they give
 // way only after the window has.
 func (b *Budget) limitUpkeep(upkeep Upkeep, bytesPerSecond, load, debt float64) {
-	rate := b.upkeepRate * 1.05
-	if load > 2 && bytesPerSecond > 0 {
-		rate = 0.8 * min(b.upkeepRate, bytesPerSecond)
+	rate := b.upkeepRate * 1.02
+	if b.Tight() && load > 2 && bytesPerSecond > 0 {
+		rate = 0.9 * min(b.upkeepRate, bytesPerSecond)
 	}
 	rate = min(max(rate, leastUpkeep/math.Pow(1-debt, 2)), Unlimited)
 	if rate != b.upkeepRate {

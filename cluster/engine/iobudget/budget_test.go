@@ -19,7 +19,7 @@ type world struct {
 
 	mu             sync.Mutex
 	speed          float64 // 1 is 3000 operations and 125 MiB a second
-	free           time.Time
+	free, granted  time.Time
 	busy           time.Duration
 	waits          []time.Duration // of the light client
 	written, limit uint64
@@ -90,9 +90,14 @@ func (w *world) read() {
 
 func (w *world) compact(threads int) {
 	w.repeat(threads, func() {
-		took, limit := w.use(StepBytes), uint64(0)
-		w.locked(func() { w.written, w.owed, limit = w.written+StepBytes, max(w.owed-StepBytes, 0), w.limit })
-		time.Sleep(time.Duration(threads)*StepBytes*time.Second/time.Duration(limit) - took)
+		var pause time.Duration // the threads share one limiter
+		w.locked(func() {
+			pause = max(time.Until(w.granted), 0)
+			w.granted = time.Now().Add(pause + StepBytes*time.Second/time.Duration(w.limit))
+		})
+		time.Sleep(pause)
+		w.use(StepBytes)
+		w.locked(func() { w.written, w.owed = w.written+StepBytes, max(w.owed-StepBytes, 0) })
 	})
 }
 

@@ -16,15 +16,15 @@ type Saturation struct {
 }
 
 func diskSaturated(p *Picture) []Finding {
-	s, limit, more := p.Saturation, "bytes", "throughput"
+	s, limit, more := p.Saturation, "bytes", "more throughput"
 	if s == (Saturation{}) {
 		return nil
 	} else if s.ByOperations {
-		limit, more = "operations", "IOPS or the node more memory"
+		limit, more = "operations", "more IOPS or the node more memory"
 	}
 	return []Finding{{Code: DiskSaturated, Severity: Warning, Node: p.Node,
 		Reason: fmt.Sprintf("the disk of %s is at its limit of %s, so the heaviest clients are slowed down: "+
 			"it serves %.0f reads and syncs a second, and writes %s/s",
 			p.node(p.Node), limit, s.Operations, bytesize.Text(s.Bytes)),
-		Action: "give the disk more " + more + ", or add nodes"}}
+		Action: "give the disk " + more + ", or add nodes"}}
 }
