@@ -13,11 +13,14 @@ func TestNoCampaignBeforeTheLogIsRead(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		c := newGrowingCluster(t, 1, 2, nil)
 		h := c.leader()
+		c.commit("alone")
+		back := h.remember()
 		c.join(c.hosts[1])
 		c.commit("a")
 		must(t, h.stop())
 		c.isolate(h, true)
-		h.machine, h.campaign = h.newMachine(), true
+		back()
+		h.campaign = true
 		h.open()
 		h.fs.readTakes.Store(int64(50 * testTick))
 		must(t, h.add())
