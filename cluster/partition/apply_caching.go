@@ -64,7 +64,7 @@ func (a *applier) tendCache(now time.Time) {
 		a.demand.last = now
 	}
 	a.setCaching(a.servingNow() || now.Sub(a.demand.last) < cacheFor)
-	a.uncached.Store(a.store.TakeMissed())
+	a.uncached.Store(a.store.TakeMisses() >= manyUncached)
 }
 
 // setCaching keeps the cached rows if the store caches already. So a follower that becomes leader

@@ -89,6 +89,7 @@ func (m Import) preload(in *ImportBatch) *preload.Job {
 		}
 	}
 	r := m.r.newRehearsal(rehearsedWalk)
+	defer r.free()
 	r.ctx.NoExpiry = true
 	return m.r.preload(func(rows *store.Snapshot) { r.run(rows, commands) })
 }

@@ -17,6 +17,7 @@ func (a *applier) SlowDisk() bool {
 // Preload loads the rows of commands that are about to run into the caches, side by side.
 func (a *applier) Preload(commands []command.Queued) {
 	r := a.newRehearsal(rehearsedWalk)
+	defer r.free()
 	a.preload(func(rows *store.Snapshot) { r.run(rows, commands) }).Release()
 }
 
@@ -31,33 +32,11 @@ func (a *applier) preloadRead(req *command.Request) *preload.Job {
 		return nil
 	}
 	r := a.newRehearsal(rehearsedWalk)
+	defer r.free()
 	if !several {
 		r.walked = 0 // a single walk overlaps with nothing
 	}
 	return a.preload(func(rows *store.Snapshot) { r.run(rows, []command.Queued{{Spec: req.Spec, Args: req.Args}}) })
-}
-
-// fetchKeys reads the first keys of a lane on its caller's goroutine, if they probably lie in the page cache. Such a
-// read doesn't wait, but its CPU time would make the replica's goroutine the bottleneck. It may return nil.
-func (a *applier) fetchKeys(reqs []*command.Request) *laneReads {
-	const mostKeys = 1024
-	if !a.uncached.Load() || a.SlowDisk() || fewRows(reqs) {
-		return nil
-	}
-	if reqs[0].Spec.Flags&command.Blocking != 0 { // CLIENT UNBLOCK must find it in the replica
-		return nil
-	}
-	s, left := a.lastStore.Load(), mostKeys
-	r := &laneReads{trial: trial{s.NewJob(preload.Foreground), s}}
-	for ; r.rehearsed < len(reqs) && left > 0; r.rehearsed++ {
-		eachKey(reqs[r.rehearsed], func(key []byte) bool {
-			if left--; !s.Fetch(r.job, key) {
-				left = 0
-			}
-			return left > 0
-		})
-	}
-	return r
 }
 
 // preload is store.Store.Preload for a caller that doesn't hold the state lock.

@@ -140,8 +140,12 @@ func (m *missLoader) load(l *lane) {
 	a, r := m.applier, l.reads
 	var commands []command.Queued
 	at, walked := l.next-1, rehearsedWalk
+	fetches := false
 	switch r.misses++; {
-	case at >= r.rehearsed && !fewRows(l.reqs[at:]):
+	case at >= r.rehearsed && oneKey(l.reqs[at:]):
+		commands, r.rehearsed = copyCommands(l.reqs, at)
+		fetches = true
+	case at >= r.rehearsed:
 		commands, r.rehearsed = copyCommands(l.reqs, at)
 	case r.misses == manyMisses:
 		commands, _ = copyCommands(l.reqs[:at+1], at)
@@ -149,11 +153,12 @@ func (m *missLoader) load(l *lane) {
 	}
 	r.loading = true
 	a.tasks.Go(func() {
-		if len(commands) > 0 {
-			rehearsal := a.newRehearsal(walked)
-			a.rehearse(r.of, r.job, func(rows *store.Snapshot) { rehearsal.run(rows, commands) })
-		} else {
+		if len(commands) == 0 {
 			r.job.Load()
+		} else if !fetches || !a.fetchRows(r.trial, commands) {
+			rehearsal := a.newRehearsal(walked)
+			defer rehearsal.free()
+			a.rehearse(r.of, r.job, func(rows *store.Snapshot) { rehearsal.run(rows, commands) })
 		}
 		a.box.call(func() {
 			if r.loading = false; l.next == len(l.reqs) { // it has failed meanwhile
@@ -164,14 +169,23 @@ func (m *missLoader) load(l *lane) {
 	})
 }
 
-// fewRows reports whether some requests are at most one short command, which finds its rows by itself as quickly.
-func fewRows(reqs []*command.Request) bool {
-	const fewArgs = 6
-	if len(reqs) != 1 {
-		return len(reqs) == 0
-	}
+// fetchRows loads the misses of a command on one key, and reads its elements in order. They mostly share a block or
+// two. It returns false if they don't.
+func (a *applier) fetchRows(t trial, commands []command.Queued) bool {
+	const blocks = 2
+	t.job.Load()
+	fetcher, r := t.job.Fetcher(blocks), a.newRehearsal(0)
+	defer r.free()
+	r.run(t.of.Cached(fetcher), commands)
+	return !fetcher.GaveUp()
+}
+
+// oneKey reports whether some requests are a single short command on one key.
+func oneKey(reqs []*command.Request) bool {
+	const mostArgs = 64
 	spec, args := reqs[0].Spec, len(reqs[0].Args)
-	return args <= fewArgs && !isTransaction(reqs[0]) && !severalKeys(spec, args) && spec.Flags&command.MovableKeys == 0
+	several := len(reqs) > 1 || isTransaction(reqs[0]) || severalKeys(spec, args)
+	return args <= mostArgs && !several && spec.Flags&command.MovableKeys == 0
 }
 
 var exists = command.Lookup([]byte("exists"))

@@ -3,6 +3,7 @@ package partition
 import (
 	"bytes"
 	"errors"
+	"sync"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
@@ -32,15 +33,22 @@ const (
 
 var errRehearsed = errors.New("partition: the rehearsal can't follow the command")
 
+var rehearsals = sync.Pool{New: func() any { return new(rehearsal) }}
+
+// newRehearsal returns a rehearsal, which the caller frees.
 func (w *wiring) newRehearsal(walked int) *rehearsal {
-	r := &rehearsal{walked: walked, wholeKeys: w.oldValues.Load()}
+	r := rehearsals.Get().(*rehearsal)
+	r.walked, r.wholeKeys = walked, w.oldValues.Load()
 	c := &r.ctx
 	w.configure(c)
 	c.View, c.Tx, c.Reply, c.Now = r, r, &r.reply, w.opts.Wall.Now().UnixMilli()
-	c.Streams, c.JSON, c.FieldExpiry = true, true, true
-	r.reply.Account = &command.Account{Most: rehearsedMemory, Reserve: func(int64) bool { return true }}
+	c.Streams, c.JSON, c.FieldExpiry, c.NoExpiry = true, true, true, false
+	account := &command.Account{Most: rehearsedMemory, Reserve: func(int64) bool { return true }}
+	r.reply = command.Reply{Account: account}
 	return r
 }
+
+func (r *rehearsal) free() { rehearsals.Put(r) }
 
 // run rehearses commands that have passed Spec.Check.
 func (r *rehearsal) run(rows *store.Snapshot, commands []command.Queued) {

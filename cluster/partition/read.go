@@ -22,7 +22,7 @@ func (rd *reader) run(snapshot bool) error {
 	if snapshot {
 		moment, still := rd.view.store.Moment()
 		rd.view.moment, rd.view.current = moment, still && rd.ctx.Spec.Scope == command.ScopeKeys
-		rd.view.snap = rd.view.store.Snapshot()
+		rd.view.snap = rd.view.store.ClientSnapshot()
 		defer func() {
 			rd.view.snap.Close()
 			rd.view.snap = nil
@@ -68,6 +68,9 @@ func (r *Replica) Read(req *command.Request) bool {
 func (r *Replica) readApplied(req *command.Request) bool {
 	r.demand.note()
 	defer r.preloadRead(req).Release()
+	if len(req.Args) > keysForHelper && r.uncached.Load() && !r.SlowDisk() && severalKeys(req.Spec, len(req.Args)) {
+		defer r.helpRead(req)()
+	}
 	r.hold()
 	defer r.state.RUnlock()
 	if r.store == nil {

@@ -50,7 +50,7 @@ func (f *flights) newBatch() *batch {
 
 // keep keeps a batch's memory for reuse, unless it grew large.
 func (f *flights) keep(b *batch) {
-	if len(f.free) >= flightBatches || cap(b.ev.Mutations) > batchRequests {
+	if len(f.free) >= flightBatches || cap(b.ev.Mutations) > 2*batchRequests { // append leaves spare room
 		return
 	}
 	clear(b.ev.Mutations)

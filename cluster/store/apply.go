@@ -37,6 +37,7 @@ type Apply struct {
 	jobs    []span // clean-up rows in the batch
 	dropped bool   // the batch deletes a range, which invalidates all cached rows
 	soonest []byte // the first row that was written to the expiry index; empty if there is none
+	records changedRecords
 	ranked  []*ranking
 	stamp   event.Stamp
 	scratch event.Scratch
@@ -153,7 +154,10 @@ func (a *Apply) Commit() error {
 	a.batch.Put(a.key, a.row)
 	a.publishRankings()
 	a.s.loading.Lock()
-	a.s.moment.Add(1)
+	moment := a.s.moment.Add(1)
+	for prefix := range a.records.each {
+		a.s.stamps.of(prefix).Store(moment)
+	}
 	a.s.loading.Unlock()
 	a.s.epoch.Store(0)
 	if err := a.s.write(&a.batch); err != nil {
@@ -184,6 +188,7 @@ func (a *Apply) reset() {
 		a.batch, a.row = engine.Batch{}, nil
 	}
 	a.batch.Reset()
+	a.records.reset()
 	a.rows, a.touched, a.jobs = a.rows[:0], a.touched[:0], a.jobs[:0]
 	a.open, a.dropped, a.count, a.soonest = false, false, 0, a.soonest[:0]
 	a.due = dueFields{soonest: a.due.soonest[:0]}
@@ -207,6 +212,10 @@ func (a *Apply) refresh() {
 				s.cache.rows.Set(a.key, rep[r.row:r.rowEnd])
 			}
 		}
+		for prefix := range a.records.each {
+			a.key = appendRecordKey(a.key[:0], s.caching, prefix)
+			s.cache.rows.Blank(a.key)
+		}
 		for _, r := range a.touched {
 			a.key = appendCacheKey(a.key[:0], s.caching, rep[r.key:r.keyEnd])
 			if r.row == r.rowEnd {
@@ -216,7 +225,7 @@ func (a *Apply) refresh() {
 			}
 		}
 	}
-	s.epoch.Store(s.caching)
+	s.publishEpoch()
 }
 
 // prefetch fetches the cache's entries for rows of the batch.

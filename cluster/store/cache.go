@@ -16,6 +16,7 @@ import (
 //   - element rows that were written more than once, such as a counter in a hash or a score that
 //     changes. Elements that were written once don't displace them. List items are never cached.
 //   - tombstones of keys, because the write that recreates a key reads its tombstone
+//   - small hashes and sets that a client has read whole (cache_records.go)
 //
 // Its entries are
 //
@@ -121,7 +122,10 @@ func (c cached) Get(dst, key []byte) (value []byte, ok bool, err error) {
 			return value, len(value) > len(dst), nil // an empty row says that there is none
 		}
 	}
-	return c.below.Get(dst, key)
+	if value, ok, err = c.below.Get(dst, key); ok && !c.unseen {
+		c.s.misses.Add(1)
+	}
+	return value, ok, err
 }
 
 func (c cached) NewIterator(lower, upper []byte) (engine.Iterator, error) {

@@ -117,11 +117,20 @@ func (n *Snapshot) Elements(key []byte, m *event.Meta, in Range, visit func(sub 
 		})
 	}
 	var e Element
-	return walk(n.reader, lower, upper, in.Reverse, in.Skip, func(row, value []byte) (bool, error) {
-		if err := viewElement(&e, m.Type, value); err != nil {
+	each := func(sub, row []byte) (bool, error) {
+		if err := viewElement(&e, m.Type, row); err != nil {
 			return false, fmt.Errorf("element of %q: %w", clip(key), err)
 		}
-		return visit(row[len(prefix):], &e), nil
+		return visit(sub, &e), nil
+	}
+	whole := len(in.From) == 0 && in.To == nil && !in.Reverse && in.Skip <= 0
+	if whole && n.epoch != 0 && mayBeRecord(m.Type) && m.Count <= recordElements {
+		if done, err := n.visitRecord(prefix, each); done || err != nil {
+			return err
+		}
+	}
+	return walk(n.reader, lower, upper, in.Reverse, in.Skip, func(row, value []byte) (bool, error) {
+		return each(row[len(prefix):], value)
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/engine"
 )
 
 // The row families. An engine key starts with one byte that names its family. Within a family, rows
@@ -37,7 +38,7 @@ import (
 const (
 	famOwn         = 0x01
 	famMeta        = 0x10
-	famElement     = 0x11
+	famElement     = engine.GroupFamily
 	famScore       = 0x12
 	famTombstone   = 0x13
 	famExpiry      = 0x14

@@ -12,7 +12,7 @@ import (
 // the engine is closed.
 func (s *Store) SlowDisk() bool { return s.engine.Slow() }
 
-// NewJob returns a job for Fetch, and on a slow disk for Try and Cached.
+// NewJob returns a job for a Fetcher, and on a slow disk for Try and Cached.
 func (s *Store) NewJob(priority preload.Priority) *preload.Job { return s.engine.NewJob(priority) }
 
 // StopJobs ends all preloading, before the store is abandoned.
@@ -62,9 +62,9 @@ func (s *Store) trialSweep(e engine.Engine) engine.Snapshot {
 	return sweep(e)
 }
 
-// Cached returns a view of the applied state that reads through a job. Its reads may see different states, so
-// it serves only to find misses. Any goroutine may call it.
-func (s *Store) Cached(job *preload.Job) *Snapshot {
+// Cached returns a view of the applied state that reads through a job or its Fetcher. Its reads may see different
+// states, so it serves only to find misses. Any goroutine may call it.
+func (s *Store) Cached(job engine.Reader) *Snapshot {
 	return &Snapshot{reader: overlaid{Reader: cached{s: s, below: job, unseen: true}}, live: s, of: s}
 }
 
@@ -80,19 +80,8 @@ func (s *Store) Preload(rehearse func(rows *Snapshot)) *preload.Job {
 	return job
 }
 
-// TakeMissed reports whether the cache has lacked a key's row since the last call.
-func (s *Store) TakeMissed() bool { return s.missed.Swap(false) }
-
-// Fetch has a job read a key's meta row at once, unless the cache has it. It returns false if further keys aren't
-// worth that. Any goroutine may call it.
-func (s *Store) Fetch(job *preload.Job, key []byte) bool {
-	var buf [epochSize + cachedKey]byte
-	epoch := s.epoch.Load()
-	if epoch != 0 && s.cache.rows.Has(appendMetaKey(appendCacheKey(buf[:0], epoch, nil), key)) {
-		return true
-	}
-	return job.Fetch(appendMetaKey(make([]byte, 0, 1+len(key)), key)) && !s.SlowDisk()
-}
+// TakeMisses returns the number of rows that the engine had and the cache lacked since the last call.
+func (s *Store) TakeMisses() uint64 { return s.misses.Swap(0) }
 
 // preloadKeys is the number of keys that a reader of a snapshot preloads at a time.
 const preloadKeys = 128
@@ -161,17 +150,6 @@ func (n *Snapshot) TouchKey(key []byte) {
 	if m, ok := n.TouchMeta(key); ok {
 		n.TouchElements(key, &m, Range{})
 	}
-}
-
-// collectionOf returns the prefix that an element's row shares with the others of its key, or else the whole row.
-func collectionOf(row []byte) []byte {
-	if len(row) > 0 && row[0] == famElement {
-		var key [64]byte
-		if _, rest, ok := cutEscaped(key[:0], row[1:]); ok {
-			return row[:len(row)-len(rest)]
-		}
-	}
-	return row
 }
 
 // exceptMiss lets work go on after a miss, to find further ones. It has to ask for Store.Miss at its end.

@@ -19,6 +19,9 @@ func (a *Apply) collection(pos event.Position, i int, m *event.Mutation) error {
 	if problem := a.elements(m); problem != "" {
 		return eventf("at %s.%d: %s of %q: %s", pos, i, m.Op, clip(m.Key), problem)
 	}
+	if mayBeRecord(m.Type) {
+		a.records.add(a.sub)
+	}
 	if m.Count == 0 {
 		a.removeEmptied(m)
 		return nil

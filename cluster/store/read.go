@@ -17,6 +17,8 @@ type Snapshot struct {
 	live    *Store // set if the reads follow the store instead of one moment: see Store.Live
 	of      *Store
 	touched []byte // see TouchMeta
+	// A ClientSnapshot includes all commits up to moment, and uses the cache unless epoch is 0.
+	moment, epoch uint64
 	// applied is read when it is needed.
 	applied struct {
 		once  sync.Once

@@ -24,9 +24,11 @@ type Store struct {
 	// being written.
 	caching uint64
 	epoch   atomic.Uint64
-	// missed is set when the engine had a key's row that the cache could hold.
-	missed atomic.Bool
-	state  atomic.Pointer[State]
+	// recordEpoch is like epoch, but stays during a commit (cache_records.go).
+	recordEpoch atomic.Uint64
+	stamps      recordStamps
+	misses      atomic.Uint64 // see TakeMisses
+	state       atomic.Pointer[State]
 	// moment is a commit counter: odd during a commit, even between two. It never repeats a value.
 	moment atomic.Uint64
 	// loading is held shared while a reader adds a row to the cache, and exclusively to begin a commit.
@@ -63,7 +65,7 @@ func Open(e engine.Engine, id Identity, cache *Cache) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{
-		engine: preload.Wrap(e, cache.Preloads(), collectionOf), id: id, cache: cache, queue: cleanQueue{scan: true},
+		engine: preload.Wrap(e, cache.Preloads()), id: id, cache: cache, queue: cleanQueue{scan: true},
 		soonest: []byte{famExpiry}, soonestField: []byte{famFieldExpiry},
 	}
 	s.state.Store(&st)
@@ -110,6 +112,11 @@ func (s *Store) SetCaching(on bool) {
 	if on && s.cache != nil && !s.cache.off {
 		s.caching = s.cache.newEpoch()
 	}
+	s.publishEpoch()
+}
+
+func (s *Store) publishEpoch() {
+	s.recordEpoch.Store(s.caching)
 	s.epoch.Store(s.caching)
 }
 
@@ -151,9 +158,7 @@ func (s *Store) meta(from engine.Reader, buf, key []byte, load bool) (m event.Me
 			return m, buf, false, metaError(key, err)
 		}
 		if ok && epoch != 0 && len(buf) <= rowcache.MaxEntry {
-			if !s.missed.Load() { // readers share the flag's cache line
-				s.missed.Store(true)
-			}
+			s.misses.Add(1)
 			if load && still {
 				s.load(moment, buf[:n], buf[n:])
 			}

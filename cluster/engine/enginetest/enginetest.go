@@ -38,6 +38,7 @@ func Run(t *testing.T, target Target) {
 		{"IteratorTurns", testIteratorTurns},
 		{"IteratorSkip", testIteratorSkip},
 		{"Size", testSize},
+		{"Pack", testPack},
 		{"Model", testModel},
 		{"Snapshot", testSnapshot},
 		{"IteratorIsolation", testIteratorIsolation},

@@ -1,7 +1,8 @@
 // Package preload finds the rows that some work would wait for, and loads them side by side.
 //
 // The work runs against a Job, which reads from the caches alone and notes each miss. Job.Load then reads all
-// missed rows at once, on any goroutine, and the work runs again. So no work has to declare its rows.
+// missed rows at once, on any goroutine, and the work runs again. So no work has to declare its rows. A Fetcher
+// is for work whose reads needn't overlap.
 //
 // Invariants:
 //

@@ -13,7 +13,6 @@ type Engine struct {
 	engine.Engine
 	cacher engine.Cacher // nil if the engine never misses
 	pool   *Pool
-	group  func(key []byte) []byte
 	ctx    context.Context
 	stop   context.CancelFunc
 
@@ -37,10 +36,9 @@ type keptRow struct {
 // rowOverhead is about what a kept row takes besides its key and value.
 const rowOverhead = 128
 
-// Wrap adds preloading to an engine. group returns a prefix that a key shares with rows which probably lie in
-// the same block, or else the whole key.
-func Wrap(e engine.Engine, pool *Pool, group func(key []byte) []byte) *Engine {
-	w := &Engine{Engine: e, pool: pool, group: group}
+// Wrap adds preloading to an engine.
+func Wrap(e engine.Engine, pool *Pool) *Engine {
+	w := &Engine{Engine: e, pool: pool}
 	w.cacher, _ = e.(engine.Cacher)
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	return w

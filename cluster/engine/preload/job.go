@@ -42,7 +42,7 @@ type Job struct {
 	futile         atomic.Bool
 }
 
-// NewJob returns a Job, which must be released. Unless Slow has been true, it can only Fetch.
+// NewJob returns a Job, which must be released. Unless Slow has been true, only its Fetcher can read.
 func (e *Engine) NewJob(priority Priority) *Job {
 	j := &Job{engine: e, priority: priority}
 	j.reader = reader{job: j, from: e.cacher}
@@ -125,7 +125,7 @@ func (j *Job) countLoad(misses []miss) {
 // waves bring them all.
 func (j *Job) waves(misses []miss) (waves [3][]miss) {
 	together := func(a, b miss) bool {
-		return !a.Walk && !b.Walk && bytes.Equal(j.engine.group(a.Key), j.engine.group(b.Key))
+		return !a.Walk && !b.Walk && bytes.Equal(engine.GroupOf(a.Key), engine.GroupOf(b.Key))
 	}
 	for i, m := range misses {
 		wave := 2
@@ -157,13 +157,6 @@ func (j *Job) loadOne(m miss) {
 	} else if !j.engine.keep(row, value, exists) {
 		j.unkept.Add(int64(max(len(value), blockBytes)))
 	}
-}
-
-// Fetch reads a row on the caller's goroutine, and keeps it. It returns false if that has failed.
-func (j *Job) Fetch(key []byte) bool {
-	row := j.engine.expect(j, string(key))
-	value, exists, err := j.engine.Engine.Get(nil, key)
-	return err == nil && j.engine.keep(row, value, exists)
 }
 
 // Renew gives the Job all its loads again, for the next piece of work. The loaded rows stay.

@@ -24,7 +24,7 @@ func onDisk(t *testing.T, test func(t *testing.T, e *Engine, disk *mem.Disk)) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		e := Wrap(below, NewPool(room), func(key []byte) []byte { return key })
+		e := Wrap(below, NewPool(room))
 		for i := range rows {
 			write(t, e, func(b *engine.Batch) { b.Put(key(i), []byte("old")) })
 		}
@@ -130,6 +130,22 @@ func TestStopEndsLoadsAndFreesRows(t *testing.T) {
 		time.AfterFunc(5*read/2, e.Stop)
 		if j.Rehearse(func() { getFirst(j, rows) }); time.Since(began) != 3*read {
 			t.Errorf("it took %v", time.Since(began))
+		}
+	})
+}
+
+func TestFetcherWaitsAFewTimes(t *testing.T) {
+	onDisk(t, func(t *testing.T, e *Engine, disk *mem.Disk) {
+		job := e.NewJob(Foreground)
+		defer job.Release()
+		f := job.Fetcher(2)
+		if getFirst(f, 10); !f.GaveUp() || disk.Reads() != 2 {
+			t.Errorf("%d reads, gave up: %t", disk.Reads(), f.GaveUp())
+		}
+		job.Rehearse(func() { getFirst(job, 10) })
+		disk.Forget()
+		if getFirst(e, 10); disk.Reads() != 10 {
+			t.Errorf("%d reads for 10 rows", disk.Reads())
 		}
 	})
 }

@@ -15,6 +15,8 @@ type gate struct {
 
 func (g *gate) limit(most int) { g.most, g.vacated = int64(most), make(chan struct{}, most) }
 
+func (g *gate) hasRoom() bool { return g.most == 0 || g.present.Load() < g.most }
+
 func (g *gate) enter() {
 	if g.most > 0 && g.present.Add(1) > g.most {
 		<-g.vacated

@@ -24,8 +24,11 @@ const (
 	// busyRate is the rate of writes, in bytes a second, from which a database asks for large piles. If
 	// there is none, it takes a small one, or else writes at once.
 	busyRate = 256 << 10
-	// leastBatches is the number of batches that a pile must have room for. Larger ones aren't gathered.
-	leastBatches = 4
+	// leastBatches is the number of batches that a pile must have room for. Larger ones aren't gathered,
+	// unless their rows are shorter than shortRow on average: those cost little to copy.
+	leastBatches, shortRow = 4, 256
+	// leastSorted is the number of rows from which a batch is sorted even if it can't wait for others.
+	leastSorted = 64
 
 	// Gathering pays if more than viewCost rows are written for each iterator or snapshot. The engine
 	// keeps the balance of both, up to mostCredit either way, and gathers while it could pay for a view.
@@ -85,8 +88,12 @@ func (g *gathered) get(dst, key []byte) (value []byte, exists, known bool) {
 // the caller has to insert this one.
 func (e *Engine) gather(b *engine.Batch) (bool, error) {
 	g := &e.gathered
-	if g.book(b.Count()) < viewCost || b.DeletesRanges() || !large.suits(b) {
+	gathers := g.book(b.Count()) >= viewCost
+	if b.DeletesRanges() || !large.suits(b) || !gathers && b.Count() < leastSorted {
 		return false, e.handOver()
+	}
+	if !gathers {
+		return e.insertSorted(b)
 	}
 	g.changing.Lock()
 	defer g.changing.Unlock()
@@ -106,7 +113,29 @@ func (e *Engine) gather(b *engine.Batch) (bool, error) {
 	defer g.piles.Unlock()
 	g.piles.filling = p
 	g.held.Store(true)
-	return true, b.Each(func(key, value []byte) { p.set(key, value, false) }, func(key []byte) { p.set(key, nil, true) }, nil)
+	return true, p.add(b)
+}
+
+// insertSorted is gather for a batch that RocksDB must have at once.
+func (e *Engine) insertSorted(b *engine.Batch) (bool, error) {
+	if err := e.handOver(); err != nil {
+		return false, err
+	}
+	p := e.shared.takePile(large)
+	if p == nil {
+		return false, nil
+	}
+	defer e.shared.returnPile(p)
+	if err := p.add(b); err != nil {
+		return false, err
+	}
+	return true, e.insertRows(p)
+}
+
+func (e *Engine) insertRows(p *pile) error {
+	s := spareSorters.Get().(*sorter)
+	defer spareSorters.Put(s)
+	return e.insert(s.sorted(p))
 }
 
 // pileFor returns an empty pile with room for b, or nil. The caller holds changing.
@@ -121,6 +150,9 @@ func (e *Engine) pileFor(b *engine.Batch) (p *pile) {
 }
 
 func (s pileSize) suits(b *engine.Batch) bool {
+	if s == large && b.Len() < shortRow*b.Count() {
+		return s.holds(b.Len(), b.Count())
+	}
 	return s.holds(leastBatches*b.Len(), leastBatches*b.Count())
 }
 
@@ -174,9 +206,7 @@ func (e *Engine) sendOffOld() {
 
 // insertPile inserts the pile that is leaving. A failure is final, so awaitPile finds it.
 func (e *Engine) insertPile(p *pile) {
-	s := spareSorters.Get().(*sorter)
-	defer spareSorters.Put(s)
-	if e.insert(s.sorted(p)) != nil {
+	if e.insertRows(p) != nil {
 		return
 	}
 	g := &e.gathered

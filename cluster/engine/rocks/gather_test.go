@@ -229,3 +229,21 @@ func TestStuckPile(t *testing.T) {
 		t.Errorf("a get: %q, %v", value, err)
 	}
 }
+
+// RocksDB gets only the last change of a row, whether a long batch is gathered or not.
+func TestLongBatchesAreFolded(t *testing.T) {
+	for _, credit := range []int64{-mostCredit, mostCredit} {
+		e := openGathering(t, newShared(t)).Engine
+		var b engine.Batch
+		for i := range 4000 {
+			b.Put([]byte{byte(i % 10)}, fmt.Append(nil, i))
+		}
+		e.gathered.credit.Store(credit)
+		check(t, e.Write(&b))
+		check(t, e.handOver())
+		got, _, err := e.Get(nil, []byte{9})
+		if rows := e.property("num-entries-active-mem-table"); rows != 10 || string(got) != "3999" {
+			t.Errorf("credit %d: %d rows, the last is %q, %v", credit, rows, got, err)
+		}
+	}
+}

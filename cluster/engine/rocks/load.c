@@ -47,15 +47,20 @@ void zankv_load_run(zankv_load* load) {
   enum { untimed = 1, timed = 4 };  // RocksDB's kDisable and kEnableTimeExceptForMutex
   rocksdb_perfcontext_t* counters = rocksdb_perfcontext_create();
   const uint64_t before = rocksdb_perfcontext_metric(counters, rocksdb_block_read_time);
+  const uint64_t blocks = rocksdb_perfcontext_metric(counters, rocksdb_block_read_count);
   const long slept = sleeps();
   rocksdb_set_perf_level(timed);
   if (load->walk != 0) {
     walk(load);
+  } else if (load->pack) {
+    load->value = zankv_pack(load->db, load->options, load->keys, load->lower_length, NULL, 0);
   } else {
     load->value = zankv_get(load->db, load->options, load->keys, load->lower_length, NULL, 0, load->most);
   }
   rocksdb_set_perf_level(untimed);
-  if (sleeps() != slept) load->waited = (int64_t)(rocksdb_perfcontext_metric(counters, rocksdb_block_read_time) - before);
+  const int64_t reading = (int64_t)(rocksdb_perfcontext_metric(counters, rocksdb_block_read_time) - before);
+  load->missed = rocksdb_perfcontext_metric(counters, rocksdb_block_read_count) != blocks;
+  if (load->missed && sleeps() != slept) load->waited = reading;
   rocksdb_perfcontext_destroy(counters);
 }
 

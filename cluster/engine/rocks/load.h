@@ -8,11 +8,13 @@ typedef struct {
   rocksdb_t* db;
   const rocksdb_readoptions_t* options;
   int walk;  // 0 gets the row at lower. zankv_first and zankv_last walk over [lower, upper) from that end
+  int pack;  // 1 packs the rows with the prefix lower instead
   size_t lower_length, upper_length;
   size_t most;        // as for zankv_get
   size_t ahead;       // the bytes that a walk reads after its first row
   zankv_value value;  // a walk sets error, and length to the bytes that it has read
   int64_t waited;     // the ns in reads of files, or 0 if the thread never slept
+  int missed;         // 1 if it has read a block from a file
   char keys[];
 } zankv_load;
 

@@ -1,5 +1,8 @@
 package rocks
 
+// #include "shim.h"
+import "C"
+
 import (
 	"cmp"
 	"reflect"
@@ -30,8 +33,9 @@ func (o *Options) complete() {
 }
 
 // unnamed sets the options that have no function in the C interface: no flush at close, no resuming
-// after an error, and one step at a time (steps).
-const unnamed = "avoid_flush_during_shutdown=true;max_bgerror_resume_count=0;strict_bytes_per_sync=true"
+// after an error, one step at a time (steps), and iterators that cross groups (group.c).
+const unnamed = "avoid_flush_during_shutdown=true;max_bgerror_resume_count=0;strict_bytes_per_sync=true;" +
+	"prefix_seek_opt_in_only=true"
 
 // nativeOptions builds RocksDB's options. The caller destroys them. DESIGN.md gives the reasons and the
 // measurements.
@@ -48,6 +52,7 @@ func nativeOptions(o Options, s *Shared) (*grocksdb.Options, error) {
 	files(opts)
 	s.limit(opts)
 	steps(opts)
+	C.zankv_filter_groups((*C.rocksdb_options_t)(pointer(opts)))
 	table := tables(s)
 	defer table.Destroy() // the factory has a copy
 	opts.SetBlockBasedTableFactory(table)

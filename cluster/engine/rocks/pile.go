@@ -65,6 +65,11 @@ func (p *pile) slot(key []byte) *uint16 {
 	}
 }
 
+// add takes the changes of a batch without ranges. The pile must have room.
+func (p *pile) add(b *engine.Batch) error {
+	return b.Each(func(key, value []byte) { p.set(key, value, false) }, func(key []byte) { p.set(key, nil, true) }, nil)
+}
+
 // set replaces the key's change. The pile must have room.
 func (p *pile) set(key, value []byte, deleted bool) {
 	at := uint32(len(p.data))

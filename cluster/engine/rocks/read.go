@@ -2,6 +2,8 @@ package rocks
 
 // #cgo noescape zankv_get
 // #cgo nocallback zankv_get
+// #cgo noescape zankv_pack
+// #cgo nocallback zankv_pack
 // #cgo noescape zankv_load_create
 // #cgo nocallback zankv_load_create
 // #include "load.h"
@@ -26,11 +28,18 @@ const (
 var _ engine.Cacher = (*Engine)(nil)
 
 // readOptions read one state: from the disk if necessary, or from the caches alone.
-type readOptions struct{ blocking, cached *C.rocksdb_readoptions_t }
+type readOptions struct {
+	blocking, cached *C.rocksdb_readoptions_t
+	pack             bool      // a key is a prefix, and its value the result of engine.Pack
+	odds             *missOdds // learns whether a load has missed; may be nil
+}
 
 // newReadOptions reads a snapshot, or the current state if that is nil.
 func newReadOptions(snapshot *C.rocksdb_snapshot_t) readOptions {
-	return readOptions{C.zankv_read_options(snapshot, C.zankv_blocking), C.zankv_read_options(snapshot, C.zankv_cached)}
+	return readOptions{
+		blocking: C.zankv_read_options(snapshot, C.zankv_blocking),
+		cached:   C.zankv_read_options(snapshot, C.zankv_cached),
+	}
 }
 
 func (o readOptions) destroy() {
@@ -42,30 +51,42 @@ func (o readOptions) destroy() {
 func get(e *Engine, options readOptions, dst, key []byte) ([]byte, bool, error) {
 	weight := e.shared.latency.sample()
 	if weight == 0 {
-		return e.getGated(options.blocking, dst, key)
+		return e.getGated(options.blocking, options.pack, dst, key)
 	}
-	if value, ok, err := e.getCached(options, dst, key); err != errMissed {
-		return value, ok, err
+	options.odds = &e.getOdds
+	if options.pack {
+		options.odds = &e.packOdds
+	}
+	if !options.odds.likely() || !e.shared.readersAreFree() {
+		if value, ok, err := e.getCached(options, dst, key); err != errMissed {
+			options.odds.note(false)
+			return value, ok, err
+		}
 	}
 	return e.load(options, dst, &engine.Miss{Key: key}, weight)
 }
 
-func (e *Engine) getGated(options *C.rocksdb_readoptions_t, dst, key []byte) ([]byte, bool, error) {
+func (e *Engine) getGated(options *C.rocksdb_readoptions_t, pack bool, dst, key []byte) ([]byte, bool, error) {
 	e.shared.reads.enter()
 	defer e.shared.reads.leave()
-	return e.appendValue(dst, e.getUpTo(options, dst, key, math.MaxInt))
+	return e.appendValue(dst, e.getUpTo(options, pack, dst, key, math.MaxInt))
 }
 
 // getCached returns errMissed if the caches lack the row. It waits for other reads only to copy a large row.
 func (e *Engine) getCached(options readOptions, dst, key []byte) ([]byte, bool, error) {
-	if v := e.getUpTo(options.cached, dst, key, largeRead); v.length <= largeRead {
+	if v := e.getUpTo(options.cached, options.pack, dst, key, largeRead); v.length <= largeRead {
 		return e.appendValue(dst, v)
 	}
-	return e.getGated(options.cached, dst, key)
+	return e.getGated(options.cached, options.pack, dst, key)
 }
 
-func (e *Engine) getUpTo(options *C.rocksdb_readoptions_t, dst, key []byte, most C.size_t) C.zankv_value {
+func (e *Engine) getUpTo(
+	options *C.rocksdb_readoptions_t, pack bool, dst, key []byte, most C.size_t,
+) C.zankv_value {
 	free := dst[len(dst):cap(dst)]
+	if pack {
+		return C.zankv_pack(e.c, options, chars(key), C.size_t(len(key)), chars(free), C.size_t(len(free)))
+	}
 	return C.zankv_get(e.c, options, chars(key), C.size_t(len(key)), chars(free), C.size_t(len(free)), most)
 }
 
@@ -107,6 +128,9 @@ func (e *Engine) load(options readOptions, dst []byte, m *engine.Miss, weight ui
 	l := C.zankv_load_create(e.c, chars(lower), C.size_t(len(lower)), chars(m.Upper), C.size_t(len(m.Upper)))
 	defer C.zankv_free(unsafe.Pointer(l))
 	l.options, l.walk, l.ahead, l.most = options.blocking, walk, C.size_t(m.Ahead()), largeRead
+	if options.pack {
+		l.pack = 1
+	}
 	if e.Slow() {
 		defer s.options.Disk.ForRead(m.Class).End()
 	}
@@ -122,11 +146,16 @@ func (e *Engine) load(options readOptions, dst []byte, m *engine.Miss, weight ui
 	} else {
 		C.zankv_load_run(l)
 	}
-	s.latency.noteMiss(weight, time.Since(began), time.Duration(l.waited))
+	if options.odds != nil {
+		options.odds.note(l.missed != 0)
+	}
+	if l.missed != 0 {
+		s.latency.noteMiss(weight, time.Since(began), time.Duration(l.waited))
+	}
 	s.options.Disk.NoteRead(time.Duration(l.waited))
 	if !m.Walk && l.value.length > l.most {
 		s.noteRow(int(l.value.length))
-		return e.getGated(options.blocking, dst, m.Key)
+		return e.getGated(options.blocking, options.pack, dst, m.Key)
 	}
 	return e.appendValue(dst, l.value)
 }

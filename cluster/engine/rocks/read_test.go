@@ -132,3 +132,43 @@ func TestDatabasesShareOpenFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestPackPassesOverFilesWithoutItsGroup(t *testing.T) {
+	s := sharedWithin(t, SharedOptions{})
+	e := openWithin(t, s, t.TempDir())
+	putOne(t, e, "\x11a\x00\x01field", "")
+	putOne(t, e, "\x11c\x00\x01field", "")
+	check(t, e.Flush())
+	snap := Slow(e).NewSnapshot()
+	defer snap.Close()
+	for want, group := range []string{"\x11b\x00\x01", "\x11c\x00\x01"} {
+		before := s.ReadStats().Misses
+		_, _, err := engine.Pack(snap, nil, []byte(group))
+		if got := s.ReadStats().Misses - before; err != nil || got != uint64(want) {
+			t.Errorf("%q: %d misses, %v", group, got, err)
+		}
+	}
+}
+
+func TestReadsSkipTheCachesWhileMostMiss(t *testing.T) {
+	e, _ := openTables(t, Options{})
+	Slow(e)
+	read := func(rows int) (misses uint64) {
+		before := e.shared.ReadStats().Misses
+		for i := range rows {
+			if _, ok, err := e.Get(nil, number(i*(scanned/20))); !ok {
+				t.Fatalf("row %d: %v", i, err)
+			}
+		}
+		return e.shared.ReadStats().Misses - before
+	}
+	if misses := read(20); misses != 20 || !e.getOdds.likely() {
+		t.Errorf("%d misses, and the next isn't expected", misses)
+	}
+	e.shared.misses.present.Add(usualMisses)
+	read(1) // would wait for ever without a look into the caches
+	e.shared.misses.present.Add(-usualMisses)
+	if misses := read(20); misses != 0 || e.getOdds.likely() {
+		t.Errorf("cached rows count as %d misses, or further ones are expected", misses)
+	}
+}

@@ -58,6 +58,7 @@ type Engine struct {
 	write  *C.rocksdb_writeoptions_t
 
 	gathered            gathered
+	getOdds, packOdds   missOdds
 	unchecked           atomic.Int64 // bytes written since keepMemtables looked
 	sizesItself         bool         // the options name no size for the memtables
 	tablesCached, large bool         // Shared.Run owns them

@@ -74,12 +74,18 @@ char* zankv_health_error(zankv_health* health) {
   return error == NULL ? NULL : strdup(error);
 }
 
-rocksdb_readoptions_t* zankv_read_options(const rocksdb_snapshot_t* snapshot, int way) {
+static rocksdb_readoptions_t* iterator_options(const rocksdb_snapshot_t* snapshot, int way) {
   enum { block_cache_tier = 1 };  // RocksDB's kBlockCacheTier
   rocksdb_readoptions_t* options = rocksdb_readoptions_create();
   rocksdb_readoptions_set_fill_cache(options, way != zankv_sweeping);
   if (way == zankv_cached) rocksdb_readoptions_set_read_tier(options, block_cache_tier);
   if (snapshot != NULL) rocksdb_readoptions_set_snapshot(options, snapshot);
+  return options;
+}
+
+rocksdb_readoptions_t* zankv_read_options(const rocksdb_snapshot_t* snapshot, int way) {
+  rocksdb_readoptions_t* options = iterator_options(snapshot, way);
+  rocksdb_readoptions_set_prefix_same_as_start(options, 1);
   return options;
 }
 
@@ -89,14 +95,17 @@ static int is_miss(const char* error) {
   return error != NULL && strncmp(error, incomplete, sizeof incomplete - 1) == 0;
 }
 
+zankv_value zankv_failed(char* error) {
+  if (!is_miss(error)) return (zankv_value){.error = error};
+  free(error);
+  return (zankv_value){.missed = 1};
+}
+
 zankv_value zankv_get(rocksdb_t* db, const rocksdb_readoptions_t* options, const char* key, size_t key_length, char* dst,
                       size_t capacity, size_t most) {
   zankv_value out = {NULL, NULL, 0, 0, 0};
   rocksdb_pinnableslice_t* pinned = rocksdb_get_pinned(db, options, key, key_length, &out.error);
-  if (is_miss(out.error)) {
-    free(out.error);
-    return (zankv_value){.missed = 1};
-  }
+  if (out.error != NULL) return zankv_failed(out.error);
   if (pinned == NULL) return out;
   const char* value = rocksdb_pinnableslice_value(pinned, &out.length);
   out.found = 1;
@@ -123,7 +132,7 @@ char* zankv_write(rocksdb_t* db, const rocksdb_writeoptions_t* options, zankv_he
 zankv_iterator* zankv_iterator_create(rocksdb_t* db, const rocksdb_snapshot_t* snapshot, const char* lower, size_t lower_length,
                                       const char* upper, size_t upper_length, int way) {
   zankv_iterator* it = calloc(1, sizeof(zankv_iterator));
-  it->options = zankv_read_options(snapshot, way);
+  it->options = iterator_options(snapshot, way);
   it->cached = way == zankv_cached;
   it->lower_length = lower_length;
   it->upper_length = upper_length;

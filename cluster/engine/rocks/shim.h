@@ -34,7 +34,7 @@ int64_t zankv_limiter_passed(rocksdb_ratelimiter_t* limiter);
 // The ways to read: from the disk if necessary, the same without filling the cache, or from the caches alone.
 enum { zankv_blocking = 1, zankv_sweeping = 2, zankv_cached = 3 };
 
-// snapshot may be NULL.
+// Returns options for zankv_get and zankv_pack. snapshot may be NULL.
 rocksdb_readoptions_t* zankv_read_options(const rocksdb_snapshot_t* snapshot, int way);
 
 // The result of a get. If the value fits into dst, it was copied there and large is NULL. Otherwise
@@ -49,6 +49,17 @@ typedef struct {
 // Of a value that is longer than most, it returns only the length.
 zankv_value zankv_get(rocksdb_t* db, const rocksdb_readoptions_t* options, const char* key, size_t key_length, char* dst,
                       size_t capacity, size_t most);
+
+// Returns the result of a read that has ended with an error, which it takes over.
+zankv_value zankv_failed(char* error);
+
+// engine.GroupFamily and engine.MostPacked.
+enum { zankv_group_family = 0x11, zankv_most_packed = 16 << 10 };
+// Makes the filters record the groups of their keys, too.
+void zankv_filter_groups(rocksdb_options_t* options);
+// Does engine.Pack, with the results of a get. found is 0 if the rows are too long.
+zankv_value zankv_pack(rocksdb_t* db, const rocksdb_readoptions_t* options, const char* prefix, size_t prefix_length,
+                       char* dst, size_t capacity);
 
 // Applies a batch. Returns NULL or the error. After a background error it returns that error and
 // writes nothing.

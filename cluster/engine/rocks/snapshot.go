@@ -34,13 +34,22 @@ func newSnapshot(e *Engine) *snapshot {
 	return s
 }
 
-func (s *snapshot) Get(dst, key []byte) ([]byte, bool, error) {
+func (s *snapshot) Get(dst, key []byte) ([]byte, bool, error) { return s.get(s.options, dst, key) }
+
+// Pack implements engine.Packer.
+func (s *snapshot) Pack(dst, prefix []byte) ([]byte, bool, error) {
+	options := s.options
+	options.pack = true
+	return s.get(options, dst, prefix)
+}
+
+func (s *snapshot) get(options readOptions, dst, key []byte) ([]byte, bool, error) {
 	s.life.RLock()
 	defer s.life.RUnlock()
 	if !s.open {
 		return dst, false, s.unusable
 	}
-	return get(s.engine, s.options, dst, key)
+	return get(s.engine, options, dst, key)
 }
 
 func (s *snapshot) NewIterator(lower, upper []byte) (engine.Iterator, error) {

@@ -142,6 +142,15 @@ func (c *Cache) Offer(key, value []byte) {
 	}
 }
 
+// Blank empties the key's value, if it is there. The entry keeps its room for the next Set.
+func (c *Cache) Blank(key []byte) {
+	s, hash := c.lock(key)
+	defer s.Unlock()
+	if slot, e := s.find(hash, key); slot != nil {
+		e.setValueLength(0)
+	}
+}
+
 // Delete removes the key, if it is there.
 func (c *Cache) Delete(key []byte) {
 	s, hash := c.lock(key)

@@ -64,12 +64,14 @@ func (e entry) size() int         { return entryHeader + e.number(0) + e.number(
 func (e entry) state() byte       { return e[6] }
 func (e entry) setState(s byte)   { e[6] = s }
 
+func (e entry) setValueLength(n int) { binary.LittleEndian.PutUint16(e[2:], uint16(n)) }
+
 // replace replaces the value, if the new one fits and leaves no great part of the entry unused.
 func (e entry) replace(value []byte) bool {
 	if spare := e.number(4) - len(value); spare < 0 || spare > e.size()/2 {
 		return false
 	}
-	binary.LittleEndian.PutUint16(e[2:], uint16(len(value)))
+	e.setValueLength(len(value))
 	copy(e.value(), value)
 	return true
 }
@@ -106,7 +108,7 @@ func (s *shard) add(hash uint64, key, value []byte) {
 	s.makeRoom(size)
 	e := entry(s.ring[s.head:])
 	binary.LittleEndian.PutUint16(e, uint16(len(key)))
-	binary.LittleEndian.PutUint16(e[2:], uint16(len(value)))
+	e.setValueLength(len(value))
 	binary.LittleEndian.PutUint16(e[4:], uint16(size-entryHeader-len(key)))
 	e.setState(idle)
 	copy(e.key(), key)
