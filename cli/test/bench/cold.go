@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -13,8 +14,8 @@ import (
 )
 
 const (
-	coldName = "slow-disk"
-	turnCold = 141
+	coldName, fastName = "slow-disk", "fast-disk"
+	turnCold           = 141
 	// A string is as large as a record of ten fields, which is YCSB's.
 	coldString, coldField = 1000, 100
 
@@ -26,9 +27,11 @@ const (
 var updateScript = redis.NewScript(
 	`local old = redis.call('HGET', KEYS[1], 'f0'); redis.call('HSET', KEYS[1], 'f9', ARGV[1]); return #old`)
 
-// coldSections measure one partition with twenty times more data than caches, on a disk that takes 1 ms a read.
+// coldSections measure one partition with twenty times more data than caches, mostly at 1 ms a read.
 func coldSections(o *Options) []Section {
-	return []Section{coldComparison(o), coldNeighbours(o), coldStandbySection(o), coldSizesSection(o)}
+	return []Section{
+		fastComparison(o), coldComparison(o), coldNeighbours(o), coldStandbySection(o), coldSizesSection(o),
+	}
 }
 
 func (s *coldStore) fillUsual(ctx context.Context) error {
@@ -51,10 +54,36 @@ func (o *Options) ycsb(readsPerUpdate int) keyload.Mix {
 	return m
 }
 
+func (o *Options) wideRead() keyload.Mix {
+	return by(1, 1, o.coldMix(0, "MGET"+strings.Repeat(" s:{r}", 100)))
+}
+
+// fastComparison measures disks on which CPU time decides.
+func fastComparison(o *Options) Section {
+	all := Section{Name: fastName, About: "one node against Kvrocks, caches of a twentieth of the data, 50 clients"}
+	var parts []Section
+	for _, read := range []time.Duration{0, 100 * time.Microsecond} {
+		name, at := fmt.Sprint("fast", read.Microseconds()), fmt.Sprintf("+%d µs a read: ", read.Microseconds())
+		ours, theirs := newColdNode(o, name), newColdKvrocks(o, "kvrocks-"+name)
+		ours.read, theirs.read = read, read
+		parts = append(parts, compareCold(ours, theirs, []coldLoad{
+			{"get", at + "GET", o.coldMix(0, getString), 1.1},
+			{"mget", at + "MGET of 100, 1 client", o.wideRead(), 1.2},
+			{"hgetall", at + "HGETALL", o.coldMix(0, getRecord), 1.2},
+			{"set", at + "SET", o.coldMix(coldString, setString), 0.8},
+			{"field", at + "HSET of a field", o.coldMix(coldField, setField), 1},
+			{"record", at + "HSET of a record", o.coldMix(coldField, setRecord), 1},
+			{"ycsb-a", at + "YCSB A", o.ycsb(1), 0},
+			{"ycsb-b", at + "YCSB B", o.ycsb(19), 1.5},
+		}))
+	}
+	return all.with(parts...)
+}
+
 func coldComparison(o *Options) Section {
 	s := compareCold(newColdNode(o, "cold"), newColdKvrocks(o, "kvrocks-cold"), []coldLoad{
 		{"get", "GET", o.coldMix(0, getString), 2},
-		{"mget", "MGET of 100, 1 client", by(1, 1, o.coldMix(0, "MGET"+strings.Repeat(" s:{r}", 100))), 8},
+		{"mget", "MGET of 100, 1 client", o.wideRead(), 8},
 		{"pipeline", "GET, 1 client, pipeline 100", by(1, 100, o.coldMix(0, getString)), 8},
 		{"hgetall", "HGETALL", o.coldMix(0, getRecord), 2},
 		{"set", "SET", o.coldMix(coldString, setString), 0},
@@ -63,7 +92,7 @@ func coldComparison(o *Options) Section {
 		{"multi", "MULTI with HSET and EXPIRE", o.coldMix(coldField, "MULTI;"+setField+";EXPIRE u:{k} 999999;EXEC"), 5},
 		{"script", "script with HGET and HSET", o.coldMix(coldField, "EVALSHA "+updateScript.Hash()+" 1 u:{k} {v}"), 5},
 		{"ycsb-a", "YCSB A: half reads", o.ycsb(1), 0},
-		{"ycsb-b", "YCSB B: 95 % reads", o.ycsb(19), 0},
+		{"ycsb-b", "YCSB B: 95 % reads", o.ycsb(19), 1.5},
 	})
 	s.Name, s.About = coldName, "one node against Kvrocks, caches of a twentieth of the data, 1 ms a read, 50 clients"
 	s.Rows = append(s.Rows, Row{What: "SET / our GET", Of: "cold.set.rps", Over: "cold.get.rps", AtLeast: 0.6})
@@ -80,7 +109,10 @@ func compareCold(ours, theirs *coldStore, loads []coldLoad) Section {
 		s.addOnce(over, of)
 		s.Rows = append(s.Rows,
 			Row{What: l.what + ", /s", Of: of.Name + ".rps", Over: over.Name + ".rps", AtLeast: l.aim},
-			Row{What: "  disk reads for each", Of: of.Name + ".reads", Over: over.Name + ".reads"})
+			Row{What: "  CPU time, µs", Of: of.Name + ".us", Over: over.Name + ".us"})
+		if ours.read > 0 {
+			s.Rows = append(s.Rows, Row{What: "  disk reads for each", Of: of.Name + ".reads", Over: over.Name + ".reads"})
+		}
 	}
 	return s
 }

@@ -28,10 +28,11 @@ type coldStore struct {
 	o    *Options
 	name string
 	disk *slowdisk.Disk
+	read time.Duration // the delay of a read
 }
 
 func newColdNode(o *Options, name string) *coldStore {
-	s := &coldStore{o: o, name: name}
+	s := &coldStore{o: o, name: name, read: coldRead}
 	s.largeServer = &raftGroup{o: o, nodes: 1, id: name, wrap: s.wrapper, configure: func(_ int, c *config.Config) {
 		c.RowCacheBytes, c.RocksDB.BlockCache = rowCacheMiB<<20, (coldCacheMiB-rowCacheMiB)<<20
 		c.MemoryBytes, c.WALMaxDiskBytes = coldMemory, 2<<30
@@ -40,7 +41,7 @@ func newColdNode(o *Options, name string) *coldStore {
 }
 
 func newColdKvrocks(o *Options, name string) *coldStore {
-	s := &coldStore{o: o, name: name}
+	s := &coldStore{o: o, name: name, read: coldRead}
 	settings := []string{"--rocksdb.block_cache_size", strconv.Itoa(coldCacheMiB)}
 	s.largeServer = &kvrocksServer{o: o, settings: settings, wrap: s.wrapper}
 	return s
@@ -86,7 +87,7 @@ func (s *coldStore) fill(ctx context.Context, loads ...keyload.Mix) error {
 // slowly calls work while the disk is slow, and returns the disk's reads. Then it waits until the server is idle.
 func (s *coldStore) slowly(ctx context.Context, work func() error) (reads int64, err error) {
 	before, err := s.disk.Reads()
-	if err := cmp.Or(err, s.disk.SetDelay(coldRead)); err != nil {
+	if err := cmp.Or(err, s.disk.SetDelay(s.read)); err != nil {
 		return 0, err
 	}
 	worked := work()
@@ -114,7 +115,8 @@ func (s *coldStore) load(name string, m keyload.Mix, beside ...keyload.Mix) Meas
 
 func (s *coldStore) run(ctx context.Context, m keyload.Mix, beside ...keyload.Mix) (Samples, error) {
 	results := make([]keyload.Result, 1+len(beside))
-	reads, err := s.slowly(ctx, func() error {
+	var reads int64
+	work := func() error {
 		var group errgroup.Group
 		for i, one := range append([]keyload.Mix{m}, beside...) {
 			group.Go(func() (err error) {
@@ -123,9 +125,14 @@ func (s *coldStore) run(ctx context.Context, m keyload.Mix, beside ...keyload.Mi
 			})
 		}
 		return group.Wait()
-	})
+	}
+	us, err := microseconds(1, func() (err error) {
+		reads, err = s.slowly(ctx, work)
+		return err
+	}, s.serving().PID())
 	r := results[0]
 	return Samples{
 		"rps": r.PerSecond, "p99ms": r.P99.Seconds() * 1000, "reads": float64(reads) / float64(r.Commands),
+		"us": us / float64(r.Commands),
 	}, err
 }

@@ -117,7 +117,7 @@ func (e *entrance) goClient(pipeline int) Measurement {
 		if err != nil {
 			return nil, err
 		}
-		return loadSamples(ctx, name, load, "127.0.0.1:"+strconv.Itoa(port), e.pids()...)
+		return loadSamples(ctx, name, load.Run, "127.0.0.1:"+strconv.Itoa(port), e.pids()...)
 	}}
 }
 

@@ -1,8 +1,6 @@
 package bench
 
 import (
-	"context"
-
 	"github.com/zankv/zankv/cli/test/bench/keyload"
 )
 
@@ -13,20 +11,7 @@ func headlineSection(o *Options) Section {
 	long := *o
 	long.Each *= 10
 	all := Section{Name: headlineName, About: "one partition against Valkey and Kvrocks, 50 clients, long loads"}
-	parts := []Section{headlineValkey(long), headlineKvrocks(&long), headlineSlowDisk(o)}
-	for _, part := range parts {
-		all.Systems, all.Rows = append(all.Systems, part.Systems...), append(all.Rows, part.Rows...)
-		all.addOnce(part.Measurements...)
-	}
-	all.Prepare = func(ctx context.Context) error {
-		for _, part := range parts {
-			if err := part.Prepare(ctx); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	return all
+	return all.with(headlineValkey(long), headlineKvrocks(&long), headlineSlowDisk(o))
 }
 
 func headlineValkey(o Options) Section {

@@ -71,15 +71,16 @@ func (s *largeStore) measurement(op largeOp, pipeline int) Measurement {
 			return nil, err
 		}
 		at := s.server.serving()
-		return loadSamples(ctx, name, load, at.addr, at.PID())
+		return loadSamples(ctx, name, load.Run, at.addr, at.PID())
 	}}
 }
 
 // loadSamples runs a load, and waits until the servers are idle.
-func loadSamples(ctx context.Context, name string, load keyload.Load, addr string, pids ...int) (Samples, error) {
+func loadSamples(ctx context.Context, name string, run func(context.Context, string) (keyload.Result, error),
+	addr string, pids ...int) (Samples, error) {
 	var r keyload.Result
 	us, err := microseconds(1, func() (err error) {
-		if r, err = load.Run(ctx, addr); err != nil {
+		if r, err = run(ctx, addr); err != nil {
 			return err
 		}
 		return rested(ctx, pids...)

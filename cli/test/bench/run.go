@@ -74,11 +74,12 @@ func Run(ctx context.Context, o Options) (rep Report, err error) {
 			sections = slices.DeleteFunc(sections, func(s Section) bool { return slices.Contains(names, s.Name) })
 		}
 	}
-	leaveOut("Valkey", o.Valkey == "", durableName, durableTypesName, farLinkName, growthName, headlineName)
-	leaveOut("Kvrocks", o.Kvrocks == "", largeName, largeMemoryName, sustainedName, coldName, volumeName, headlineName)
+	leaveOut("Valkey", o.Valkey == "", durableName, durableTypesName, farLinkName, growthName, zonesName, headlineName)
+	leaveOut("Kvrocks", o.Kvrocks == "",
+		largeName, largeMemoryName, sustainedName, coldName, fastName, volumeName, headlineName)
 	leaveOut("root, FUSE or loop devices", volume.Check() != nil, volumeName)
 	leaveOut("root or /dev/net/tun", processes.CheckLine() != nil,
-		farSwitchName, farRepairName, farLinkName, farWaysName, farToolsName, sickName)
+		farSwitchName, farRepairName, farLinkName, farWaysName, farToolsName, sickName, zonesName)
 	systems := systemsOf(sections)
 	for _, s := range systems {
 		if err := s.Check(); err != nil {

@@ -60,6 +60,24 @@ func (s *Section) addOnce(measurements ...Measurement) {
 	}
 }
 
+// with returns a section that has a name, filled with the content of some parts.
+func (s *Section) with(parts ...Section) Section {
+	all := *s
+	for _, part := range parts {
+		all.Systems, all.Rows = append(all.Systems, part.Systems...), append(all.Rows, part.Rows...)
+		all.addOnce(part.Measurements...)
+	}
+	all.Prepare = func(ctx context.Context) error {
+		for _, part := range parts {
+			if err := part.Prepare(ctx); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	return all
+}
+
 // choose returns the named sections and those that they need, in the order of all. Without names it
 // returns all.
 func choose(all []Section, names []string) ([]Section, error) {

@@ -110,6 +110,7 @@ func allSections(o *Options) []Section {
 		sentinelSection(o),
 		stopSection(o),
 		sickSection(far),
+		zonesSection(o),
 		returnSection(o),
 		volumeSection(o),
 		prefixSection(o),

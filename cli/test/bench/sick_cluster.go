@@ -28,7 +28,7 @@ const clientNode, thirdNode, sickNode = 0, 1, 2
 // sickCluster is three nodes, of which each leads a partition. They run in this process, because only there can a
 // log's syncs be delayed. Their logs are on disk, and their stores and metadata in memory.
 type sickCluster struct {
-	ends    [2]*processes.LineEnd
+	ends    []*processes.LineEnd
 	oneLine bool         // the third node's connections bypass the line
 	sync    atomic.Int64 // the sick node's delay
 	redis   string       // of the client's node

@@ -60,20 +60,24 @@ func (v *valkeyGroup) Start(ctx context.Context) error {
 		}
 		v.servers = append(v.servers, server)
 	}
-	return wait.Until(ctx, v.inSync)
+	return awaitReplicas(ctx, redis.NewClient(&redis.Options{Addr: v.servers[0].Addr()}), v.replicas)
+}
+
+// awaitReplicas waits until a primary's replicas are in sync, and closes its client.
+func awaitReplicas(ctx context.Context, client *redis.Client, replicas int) error {
+	defer client.Close()
+	return wait.Until(ctx, func(ctx context.Context) error { return inSync(ctx, client, replicas) })
 }
 
 // inSync returns nil if all replicas have a new write on their disks.
-func (v *valkeyGroup) inSync(ctx context.Context) error {
-	client := redis.NewClient(&redis.Options{Addr: v.servers[0].Addr(), PoolSize: 1})
-	defer func() { _ = client.Close() }()
+func inSync(ctx context.Context, client *redis.Client, replicas int) error {
 	if err := client.Set(ctx, "in-sync", "", 0).Err(); err != nil {
 		return err
 	}
 	const patienceMs = 1000
-	synced, err := client.Do(ctx, "WAITAOF", 1, v.replicas, patienceMs).Int64Slice()
-	if err == nil && synced[1] != int64(v.replicas) {
-		err = fmt.Errorf("%d of %d replicas are in sync", synced[1], v.replicas)
+	synced, err := client.Do(ctx, "WAITAOF", 1, replicas, patienceMs).Int64Slice()
+	if err == nil && synced[1] != int64(replicas) {
+		err = fmt.Errorf("%d of %d replicas are in sync", synced[1], replicas)
 	}
 	return err
 }

@@ -18,13 +18,13 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 )
 
-// Line joins two distant data centres. Each end is a network namespace whose only route is a TUN
-// device. This process carries the IP packets between the two devices, and delays each of them. So
+// Line joins distant data centres. Each end is a network namespace whose only route is a TUN
+// device. This process carries the IP packets between the devices, and delays each of them. So
 // the delay also applies to handshakes and acknowledgements.
 //
 // A Line needs root. It leaves the machine's network alone, and ends with this process at the latest.
 type Line struct {
-	Ends    [2]*LineEnd
+	Ends    []*LineEnd
 	quality atomic.Pointer[Quality]
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -39,7 +39,7 @@ type Quality struct {
 	Loss float64
 }
 
-// LineEnd is one of the two sites of a Line.
+// LineEnd is one of the sites of a Line.
 type LineEnd struct {
 	Site
 	namespace, device *os.File
@@ -53,6 +53,8 @@ const (
 	linePackets = 4096
 	// lineQueue is how long a packet may wait for a line with a limited bandwidth.
 	lineQueue = 100 * time.Millisecond
+	// firstSite is the last byte of the first site's address.
+	firstSite = 10
 	tunPath   = "/dev/net/tun"
 )
 
@@ -67,23 +69,25 @@ func CheckLine() error {
 	return nil
 }
 
-// NewLine returns a line with this round-trip time. Close ends it.
-func NewLine(roundTrip time.Duration) (*Line, error) {
+// NewLine returns a line between two sites, with this round-trip time. Close ends it.
+func NewLine(roundTrip time.Duration) (*Line, error) { return NewMesh(2, roundTrip) }
+
+// NewMesh is NewLine for any number of sites.
+func NewMesh(sites int, roundTrip time.Duration) (*Line, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &Line{cancel: cancel}
 	l.Set(Quality{RoundTrip: roundTrip})
-	addresses := [2]string{"10.99.0.10", "10.99.0.11"}
-	for i, address := range addresses {
-		l.Ends[i] = &LineEnd{Site: Site{Address: address}}
-		if err := onOwnThread(func() error { return l.Ends[i].create(addresses[1-i]) }); err != nil {
+	for i := range sites {
+		l.Ends = append(l.Ends, &LineEnd{Site: Site{Address: fmt.Sprint("10.99.0.", firstSite+i)}})
+		if err := onOwnThread(l.Ends[i].create); err != nil {
 			l.Close()
 			return nil, fmt.Errorf("processes: line: %w", err)
 		}
 	}
-	for i, end := range l.Ends {
+	for _, end := range l.Ends {
 		transit := make(chan packet, linePackets)
 		l.running.Go(func() { end.collect(transit, &l.quality) })
-		l.running.Go(func() { l.Ends[1-i].deliver(ctx, transit) })
+		l.running.Go(func() { l.deliver(ctx, transit) })
 	}
 	return l, nil
 }
@@ -98,9 +102,7 @@ func (e *LineEnd) Sent() int64 { return e.sent.Load() }
 func (l *Line) Close() {
 	l.cancel()
 	for _, end := range l.Ends {
-		if end != nil {
-			_, _ = end.device.Close(), end.namespace.Close() // nil after a failed create
-		}
+		_, _ = end.device.Close(), end.namespace.Close() // nil after a failed create
 	}
 	l.running.Wait()
 }
@@ -117,7 +119,7 @@ func onOwnThread(do func() error) error {
 }
 
 // create moves the calling thread into a new network namespace, and sets up its device.
-func (e *LineEnd) create(peer string) (err error) {
+func (e *LineEnd) create() (err error) {
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		return fmt.Errorf("new network namespace: %w", err)
 	}
@@ -131,7 +133,7 @@ func (e *LineEnd) create(peer string) (err error) {
 	return errors.Join( // children inherit the thread's namespace
 		ip("link set lo up"),
 		ip(fmt.Sprintf("link set line mtu %d txqueuelen %d up", lineMTU, linePackets)),
-		ip(fmt.Sprintf("addr add %s peer %s dev line", e.Address, peer)))
+		ip(fmt.Sprintf("addr add %s/24 dev line", e.Address)))
 }
 
 // openTUN creates a network device. Each read or write of the file is one IP packet.
@@ -182,11 +184,13 @@ func (e *LineEnd) collect(transit chan<- packet, quality *atomic.Pointer[Quality
 	}
 }
 
-// deliver hands each packet to the site when it is due.
-func (e *LineEnd) deliver(ctx context.Context, transit <-chan packet) {
+// deliver hands each packet of IPv4 to its site when it is due.
+func (l *Line) deliver(ctx context.Context, transit <-chan packet) {
+	const destinationEnd = 19 // in the header
 	for p := range transit {
-		if wait.For(ctx, time.Until(p.arrives)) == nil {
-			_, _ = e.device.Write(p.data) // a network may lose packets
+		site := int(p.data[destinationEnd]) - firstSite
+		if p.data[0]>>4 == 4 && site >= 0 && site < len(l.Ends) && wait.For(ctx, time.Until(p.arrives)) == nil {
+			_, _ = l.Ends[site].device.Write(p.data) // a network may lose packets
 		}
 	}
 }

@@ -53,7 +53,7 @@ func (d Data) Fill(ctx context.Context, addr string) error {
 	const clients, commandBytes = 8, 128 << 10
 	keys := max(1, commandBytes/d.ValueBytes)
 	var taken atomic.Int64
-	return connected(ctx, addr, clients, func(_ int, c *client) error {
+	return Mix{Clients: clients}.connected(ctx, addr, func(_ int, c *client) error {
 		for {
 			first := int(taken.Add(int64(keys))) - keys
 			end := min(first+keys, d.Keys)
@@ -94,7 +94,7 @@ func (m Mix) repeat(ctx context.Context, addr string, send func(*client) error) 
 	clients, pipeline := m.Clients, m.Pipeline
 	corpus() // not while the clock runs
 	latencies, began := make([][]time.Duration, clients), time.Now()
-	err := connected(ctx, addr, clients, func(i int, c *client) error {
+	err := m.connected(ctx, addr, func(i int, c *client) error {
 		due := time.Now().Add(m.Every * time.Duration(i) / time.Duration(clients))
 		for time.Since(began) < m.Duration || len(latencies[i]) == 0 {
 			if m.Every == 0 {
@@ -105,6 +105,9 @@ func (m Mix) repeat(ctx context.Context, addr string, send func(*client) error) 
 			if err := send(c); err != nil {
 				return err
 			}
+			if m.After != "" && time.Since(began) > m.Duration && len(latencies[i]) > 0 {
+				break
+			}
 			latencies[i], due = append(latencies[i], time.Since(due)), due.Add(m.Every)
 		}
 		return nil
@@ -113,6 +116,9 @@ func (m Mix) repeat(ctx context.Context, addr string, send func(*client) error) 
 		return Result{}, err
 	}
 	took, all := time.Since(began), slices.Concat(latencies...)
+	if m.After != "" {
+		took = m.Duration
+	}
 	slices.Sort(all)
 	commands := len(all) * pipeline
 	return Result{
@@ -121,12 +127,15 @@ func (m Mix) repeat(ctx context.Context, addr string, send func(*client) error) 
 	}, nil
 }
 
-// connected calls work for each of n connections at once. The first error, or the end of ctx, closes them all.
-func connected(ctx context.Context, addr string, n int, work func(i int, c *client) error) error {
+// connected calls work for each client at once. The first error, or the end of ctx, closes them all.
+func (m Mix) connected(ctx context.Context, addr string, work func(i int, c *client) error) error {
 	group, ctx := errgroup.WithContext(ctx)
-	for i := range n {
+	if m.Dial == nil {
+		m.Dial = new(net.Dialer).DialContext
+	}
+	for i := range m.Clients {
 		group.Go(func() error {
-			conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+			conn, err := m.Dial(ctx, "tcp", addr)
 			if err != nil {
 				return err
 			}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"net"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -27,14 +28,22 @@ type Mix struct {
 	Duration          time.Duration
 	// Every makes each client send a pipeline so often. Its latency counts from when it was due.
 	Every time.Duration
+	// After is a command that ends each pipeline, such as WAITAOF. Valkey may hold the last ones for a second, so
+	// only the pipelines that end within Duration count then.
+	After string
+	// Dial connects a client. It may be nil.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
 // Run sends the load. Result.Commands counts operations.
 func (m Mix) Run(ctx context.Context, addr string) (Result, error) {
-	operations := m.parse()
+	operations, after := m.parse(), operation{strings.Fields(m.After)}
 	return m.repeat(ctx, addr, func(c *client) error {
 		for range m.Pipeline {
 			m.add(c, operations[rand.IntN(len(operations))], m.draw())
+		}
+		if m.After != "" {
+			m.add(c, after, 0)
 		}
 		return c.exchange(c.anyReply)
 	})
@@ -44,7 +53,7 @@ func (m Mix) Run(ctx context.Context, addr string) (Result, error) {
 func (m Mix) Each(ctx context.Context, addr string) error {
 	operation := m.parse()[0]
 	var taken atomic.Int64
-	return connected(ctx, addr, m.Clients, func(_ int, c *client) (err error) {
+	return m.connected(ctx, addr, func(_ int, c *client) (err error) {
 		for end := 0; end < m.Keys && err == nil; err = c.exchange(c.anyReply) {
 			end = int(taken.Add(int64(m.Pipeline)))
 			for key := end - m.Pipeline; key < min(end, m.Keys); key++ {
