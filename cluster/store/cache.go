@@ -122,10 +122,7 @@ func (c cached) Get(dst, key []byte) (value []byte, ok bool, err error) {
 			return value, len(value) > len(dst), nil // an empty row says that there is none
 		}
 	}
-	if value, ok, err = c.below.Get(dst, key); ok && !c.unseen {
-		c.s.misses.Add(1)
-	}
-	return value, ok, err
+	return c.below.Get(dst, key)
 }
 
 func (c cached) NewIterator(lower, upper []byte) (engine.Iterator, error) {

@@ -80,7 +80,7 @@ func (s *Store) Preload(rehearse func(rows *Snapshot)) *preload.Job {
 	return job
 }
 
-// TakeMisses returns the number of rows that the engine had and the cache lacked since the last call.
+// TakeMisses returns the number of meta rows that the engine had and the cache lacked since the last call.
 func (s *Store) TakeMisses() uint64 { return s.misses.Swap(0) }
 
 // preloadKeys is the number of keys that a reader of a snapshot preloads at a time.
