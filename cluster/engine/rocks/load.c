@@ -45,6 +45,7 @@ static long sleeps(void) {
 // large block makes the read of a file long, too.
 void zankv_load_run(zankv_load* load) {
   enum { untimed = 1, timed = 4 };  // RocksDB's kDisable and kEnableTimeExceptForMutex
+  enum { shortest_sleep = 20000 };  // ns
   rocksdb_perfcontext_t* counters = rocksdb_perfcontext_create();
   const uint64_t before = rocksdb_perfcontext_metric(counters, rocksdb_block_read_time);
   const uint64_t blocks = rocksdb_perfcontext_metric(counters, rocksdb_block_read_count);
@@ -60,7 +61,7 @@ void zankv_load_run(zankv_load* load) {
   rocksdb_set_perf_level(untimed);
   const int64_t reading = (int64_t)(rocksdb_perfcontext_metric(counters, rocksdb_block_read_time) - before);
   load->missed = rocksdb_perfcontext_metric(counters, rocksdb_block_read_count) != blocks;
-  if (load->missed && sleeps() != slept) load->waited = reading;
+  if (reading > shortest_sleep && sleeps() != slept) load->waited = reading;
   rocksdb_perfcontext_destroy(counters);
 }
 

@@ -3,7 +3,7 @@ package rocks
 import "sync/atomic"
 
 // missOdds predicts whether a database's next read will miss the block cache. A look into the caches costs about a
-// third of a change of threads. So while more than three reads in four miss, they go to a reader at once.
+// third of a change of threads. So while more than three reads in four miss, they are loaded at once.
 type missOdds struct {
 	score atomic.Int32 // loses an update now and then, which does no harm
 }
@@ -20,8 +20,7 @@ func (o *missOdds) note(missed bool) {
 	}
 }
 
-// readersAreFree reports whether a read gets a reader without waiting for others. A cached row must never wait for the
-// disk.
-func (s *Shared) readersAreFree() bool {
-	return s.latency.slow.Load() && !s.options.Disk.Tight() && s.largeRows.Load() <= 0 && s.misses.hasRoom()
+// loadsAtOnce reports whether a load begins without a queue. A cached row must not wait for the disk.
+func (s *Shared) loadsAtOnce() bool {
+	return !s.options.Disk.Tight() && s.largeRows.Load() <= 0 && s.misses.hasRoom()
 }

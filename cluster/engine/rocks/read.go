@@ -57,7 +57,7 @@ func get(e *Engine, options readOptions, dst, key []byte) ([]byte, bool, error) 
 	if options.pack {
 		options.odds = &e.packOdds
 	}
-	if !options.odds.likely() || !e.shared.readersAreFree() {
+	if !options.odds.likely() || !e.shared.loadsAtOnce() {
 		if value, ok, err := e.getCached(options, dst, key); err != errMissed {
 			options.odds.note(false)
 			return value, ok, err
