@@ -219,7 +219,7 @@ func (c *Context) zkept(q *zcombine, member []byte, score *float64) (bool, error
 			return false, nil
 		}
 		if there {
-			*score = q.aggregate.of(*score, s.score(&e)*s.weight)
+			*score = q.aggregate.of(*score, float64(s.score(&e)*s.weight))
 		}
 	}
 	return true, nil
