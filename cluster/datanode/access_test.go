@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 	"google.golang.org/grpc"
@@ -213,6 +216,35 @@ func TestForeignPages(t *testing.T) {
 		}
 		if got := ask(t, n, "GET", "default:t:page"); got != "" {
 			t.Errorf("a page wrote %q", got)
+		}
+	})
+}
+
+// refusals counts the lines of a log that report a refused connection.
+type refusals struct{ atomic.Int32 }
+
+func (r *refusals) Write(line []byte) (int, error) {
+	r.Add(int32(strings.Count(string(line), "a connection was refused")))
+	return len(line), nil
+}
+
+func TestOnlyRefusalsAreLoggedAsSuch(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		var logged refusals
+		n, s := startGuarded(t, func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&logged, nil)) })
+		resp, err := (&http.Client{Transport: &http.Transport{DialContext: s.dialContext}}).Get("http://" + n.http + "/health")
+		must(t, err)
+		must(t, resp.Body.Close())
+		with := n.connect(redis.Options{Addr: n.redis, Dialer: s.dialContext, Username: "secret", Password: "sésame"})
+		if must(t, with.Ping(t.Context()).Err()); logged.Load() != 0 {
+			t.Error("a probe or a client with a password counts as refused")
+		}
+		without := n.connect(redis.Options{Addr: n.bound, Dialer: s.dialContext, MaxRetries: -1})
+		wants(t, "GET", without.Get(t.Context(), "k").Err(), "DENIED")
+		time.Sleep(2 * time.Minute)
+		from := func(ctx context.Context, addr string) (net.Conn, error) { return s.dialContext(ctx, "", addr) }
+		if wants(t, "tail", tail(n, "default", from), "allow"); logged.Load() != 2 {
+			t.Errorf("%d of 2 refusals are logged", logged.Load())
 		}
 	})
 }

@@ -140,6 +140,8 @@ type Options struct {
 	// and nodes while metadata has no modes, and a new cluster stores it; "" means secure.Accept.
 	TLS     *secure.Keys
 	TLSMode secure.Mode
+	// OtherCertificates returns the further certificates whose expiry is reported. It may be nil.
+	OtherCertificates func() []secure.Lifetime
 }
 
 func (o *Options) setDefaults() {

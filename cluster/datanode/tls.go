@@ -13,7 +13,7 @@ func (n *Node) openGate() (err error) {
 	o := &n.opts
 	n.gate, err = secure.NewGate(secure.GateOptions{
 		Keys: o.TLS, Cluster: o.ClusterID, Host: o.Advertise, Modes: n.known.TLSModes, Logger: o.Logger,
-		Dial: n.auth.Names.Dial(o.Dial),
+		Dial: n.auth.Names.Dial(o.Dial), Others: o.OtherCertificates,
 	})
 	if err != nil {
 		return err

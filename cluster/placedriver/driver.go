@@ -67,6 +67,10 @@ type Options struct {
 	// and nodes while metadata has no modes, and a new cluster stores it; "" means secure.Accept.
 	TLS     *secure.Keys
 	TLSMode secure.Mode
+	// OtherCertificates returns the further certificates whose expiry is reported. It may be nil.
+	OtherCertificates func() []secure.Lifetime
+	// OnStart is called when Run has accepted the options. It may be nil.
+	OnStart func()
 }
 
 // Driver is a placement driver. Create it with New.
@@ -116,6 +120,9 @@ func New(opts Options) *Driver {
 func (d *Driver) Run(ctx context.Context) error {
 	if d.unfit != nil {
 		return errors.Join(d.unfit, d.opts.Listener.Close())
+	}
+	if d.opts.OnStart != nil {
+		d.opts.OnStart()
 	}
 	candidacy, err := d.opts.Drivers.Stand(d.opts.Self)
 	if err != nil {

@@ -56,7 +56,7 @@ func (g *gauges) flag(name, help string, is bool) {
 // gauges leaves out the figures of the cluster if this driver doesn't know them.
 func (d *Driver) gauges(ctx context.Context) (g gauges) {
 	g.flag("leader", "1 if this placement driver is the elected one", d.leading.Load() != nil)
-	g.certificate(d.gate.Certificate())
+	g.certificates(d.gate.Certificate(), d.gate.Lifetimes())
 	if d.opts.LearnerRole != "" {
 		return g
 	}

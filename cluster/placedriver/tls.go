@@ -24,7 +24,7 @@ func (d *Driver) openGate() {
 	d.modes.Store(new(secure.Modes))
 	d.gate, d.unfit = secure.NewGate(secure.GateOptions{
 		Keys: o.TLS, Cluster: o.ClusterID, Host: o.Self.BroadcastAddr, Modes: d.tlsModes, Logger: o.Logger,
-		Dial: d.names.Dial(o.Dial),
+		Dial: d.names.Dial(o.Dial), Others: o.OtherCertificates,
 	})
 	o.Listener, o.Dial = d.gate.Listen(o.Listener, secure.HTTP), d.gate.Dial()
 }
@@ -32,8 +32,12 @@ func (d *Driver) openGate() {
 // tellTLS answers GET /tls.
 func (d *Driver) tellTLS(*http.Request) (any, error) { return d.gate.Report(), nil }
 
-// certificate adds the ends of the driver's certificate, if it has one.
-func (g *gauges) certificate(c *secure.Certificate) {
+// certificates adds the ends of the driver's certificate, if it has one, and those of others.
+func (g *gauges) certificates(c *secure.Certificate, others []secure.Lifetime) {
+	for _, l := range others {
+		g.add("tls_other_expiry_timestamp_seconds", "When a further certificate that is used or shown expires",
+			l.Expires.Unix(), map[string]string{"use": l.Use, "subject": l.Subject})
+	}
 	if c != nil {
 		g.add("tls_certificate_expiry_timestamp_seconds", "When the TLS certificate expires", c.Expires.Unix(), nil)
 		g.add("tls_authority_expiry_timestamp_seconds", "When its authority expires", c.AuthorityExpires.Unix(), nil)

@@ -84,7 +84,7 @@ func (d *Driver) etcdAway(ctx context.Context) string {
 func (d *Driver) judge(s *situation, etcdAway string) *verdict {
 	v := &verdict{situation: s, answers: s.answers()}
 	c := &health.Cluster{Now: s.at, Answers: v.answers, Upgrading: s.settings.Upgrading, EtcdAway: etcdAway}
-	c.Certificate, c.Driver = d.gate.Certificate(), d.opts.Self.ID
+	c.Certificate, c.Lifetimes, c.Driver = d.gate.Certificate(), d.gate.Lifetimes(), d.opts.Self.ID
 	c.Unresolved = d.names.Unresolved()
 	v.explain(c)
 	v.membership(c)

@@ -21,6 +21,7 @@ func (nobodyAllowed) OfCall(context.Context) access.Caller {
 	return access.Caller{Rights: access.Member}
 }
 func (nobodyAllowed) IsToken(context.Context, access.Caller, string) bool { return false }
+func (nobodyAllowed) LogRefusal(access.Caller, string)                    {}
 func (nobodyAllowed) Refusal(access.Caller) string                        { return "not in allow" }
 func (nobodyAllowed) NoOperator() error                                   { return errors.New("only the operator may do this") }
 

@@ -49,6 +49,7 @@ type Guard interface {
 	OfCall(ctx context.Context) access.Caller
 	IsToken(ctx context.Context, c access.Caller, given string) bool
 	Refusal(c access.Caller) string
+	LogRefusal(c access.Caller, why string)
 	NoOperator() error
 }
 

@@ -142,6 +142,7 @@ func (s *session) passwordNeeded() string {
 	if s.refusal == "" || s.home != nil && s.home.Password != "" {
 		return noAuth
 	}
+	s.srv.opt.Guard.LogRefusal(s.caller(), s.refusal)
 	return "DENIED " + s.refusal
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/base/textfile"
 )
 
@@ -23,9 +24,9 @@ var transports struct {
 	by map[string]*http.Transport
 }
 
-func transport(secure bool) (*http.Transport, error) {
+func transport(encrypted bool) (*http.Transport, error) {
 	bundle, key := os.Getenv(bundleVariable), ""
-	if secure {
+	if encrypted {
 		key = "bundle " + bundle
 	}
 	transports.Lock()
@@ -33,12 +34,15 @@ func transport(secure bool) (*http.Transport, error) {
 	if t := transports.by[key]; t != nil {
 		return t, nil
 	}
-	t, err := minio.DefaultTransport(secure)
-	if err == nil && secure && bundle != "" {
+	t, err := minio.DefaultTransport(encrypted)
+	if err == nil && encrypted && bundle != "" {
 		t.TLSClientConfig.RootCAs, err = authorities(bundle)
 	}
 	if err != nil {
 		return nil, err
+	}
+	if encrypted {
+		secure.WatchSink(t.TLSClientConfig)
 	}
 	t.ResponseHeaderTimeout = 0 // watchedTransport has the limit
 	if transports.by == nil {

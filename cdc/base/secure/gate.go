@@ -35,6 +35,8 @@ type GateOptions struct {
 	// Dial makes the connections below TLS; nil means TCP.
 	Dial   Dial
 	Logger *slog.Logger
+	// Others returns the certificates that the process uses or is shown elsewhere. It may be nil.
+	Others func() []Lifetime
 }
 
 // Gate applies a cluster's modes to all connections of one data node or placement driver. Without keys it

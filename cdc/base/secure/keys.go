@@ -127,14 +127,8 @@ func (l *loaded) use(pair tls.Certificate) error {
 		return err
 	}
 	l.certificates, l.Self, l.Expires = []tls.Certificate{pair}, peerOf(pair.Leaf), pair.Leaf.NotAfter
-	l.AuthorityExpires = time.Time{}
-	for _, chain := range chains { // a renewed authority may stand beside its older certificate
-		signers := chain[min(1, len(chain)-1):]
-		first := slices.MinFunc(signers, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
-		if first.NotAfter.After(l.AuthorityExpires) {
-			l.Authority, l.AuthorityExpires = fingerprint(chain[len(chain)-1]), first.NotAfter
-		}
-	}
+	chain := LastingChain(chains)
+	l.Authority, l.AuthorityExpires = fingerprint(chain[len(chain)-1]), signersEnd(chain)
 	return nil
 }
 

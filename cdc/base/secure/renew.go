@@ -34,6 +34,8 @@ type trust struct {
 	key       []byte // empty if TLS exports none
 	authority string // of the other end's certificate
 	doubted   time.Time
+	holder    Peer // of that certificate
+	shown     Lifetime
 	// own is the authority of the certificate that this end has shown. It and renewing are for dialed
 	// connections.
 	own      string
@@ -44,7 +46,10 @@ func newTrust(conn *tls.Conn) *trust {
 	state := conn.ConnectionState()
 	key, _ := state.ExportKeyingMaterial(renewal, nil, 2*proofBytes) // nodes speak TLS 1.3, which has one
 	chain := state.VerifiedChains[0]
-	return &trust{key: key, authority: fingerprint(chain[len(chain)-1])}
+	return &trust{
+		key: key, authority: fingerprint(chain[len(chain)-1]),
+		holder: peerOf(chain[0]), shown: Lifetimes(OfClient, chain[0])[0],
+	}
 }
 
 // lapsed reports whether the authority has been missing for renewWithin.

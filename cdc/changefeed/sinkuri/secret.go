@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/base/textfile"
 )
 
@@ -102,5 +103,6 @@ func (t TLS) Config() (*tls.Config, error) {
 		}
 		c.Certificates = []tls.Certificate{pair}
 	}
+	secure.WatchSink(c)
 	return c, nil
 }

@@ -88,9 +88,7 @@ func (r *Rules) Refusal(c Caller) string {
 	if r.opts.DistrustLoopback {
 		admitted = "its cluster"
 	}
-	why := "without a password this node lets in only " + admitted + "; " + addToAllow(c)
-	r.logRefusal(c, why)
-	return why
+	return "without a password this node lets in only " + admitted + "; " + addToAllow(c)
 }
 
 func addToAllow(c Caller) string {
@@ -102,7 +100,8 @@ func (c Caller) host() string {
 	return host
 }
 
-func (r *Rules) logRefusal(c Caller, why string) {
+// LogRefusal logs that a caller was refused, at most once a minute.
+func (r *Rules) LogRefusal(c Caller, why string) {
 	const pause = int64(time.Minute)
 	if now, last := time.Now().UnixNano(), r.said.Load(); now-last > pause && r.said.CompareAndSwap(last, now) {
 		r.opts.Log("a connection was refused; further ones within a minute aren't logged", "from", c.host(), "why", why)

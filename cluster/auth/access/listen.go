@@ -44,7 +44,7 @@ func (r *Rules) member(conn net.Conn) error {
 	if r.trustsAddresses() {
 		how = addToAllow(c)
 	}
-	r.logRefusal(c, errNoMember.Error()+"; "+how)
+	r.LogRefusal(c, errNoMember.Error()+"; "+how)
 	r.opts.Audit.RecordLimited(audit.Entry{Who: c.Who, From: c.From, What: "raft", Error: errNoMember.Error()})
 	return errNoMember
 }

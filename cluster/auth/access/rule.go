@@ -59,7 +59,9 @@ func (r *Rules) Admit(c Caller, table Table, name string) (Rule, error) {
 	case c.login != nil && c.login.password != "" && rule.Needs&OpenNamespaces == 0:
 		// The usual refusal would say that a password is missing.
 	case rule.Needs&OpenNamespaces != 0 || !c.Has(OpenNamespaces) && r.trustsAddresses():
-		return rule, errors.New(r.Refusal(c))
+		why := r.Refusal(c)
+		r.LogRefusal(c, why)
+		return rule, errors.New(why)
 	}
 	return rule, r.NoOperator()
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"fmt"
 	"math/big"
 	"net"
 	"os"
@@ -19,6 +20,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdserver"
 	"github.com/zankv/zankv/cluster/meta/metatest"
@@ -238,5 +240,37 @@ func TestSilenceIsNoRefusal(t *testing.T) {
 	defer s.Close()
 	if err := s.Refused(t.Context()); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestCertificatesAreWatched(t *testing.T) {
+	ca := newAuthority(t, "ca")
+	ca.sign("server", false)
+	ca.sign("node", false)
+	etcd := startEtcd(t, etcdserver.Options{
+		DataDir: t.TempDir(), CertFile: ca.path("server.crt"), KeyFile: ca.path("server.key"),
+	})
+	for ahead, want := range map[time.Duration]string{
+		0: "for etcd CN=node,of etcd CN=server,of etcd CN=ca,", 2 * time.Hour: "for etcd CN=node,of etcd CN=server,",
+	} {
+		s, err := Open(Options{Endpoints: []string{"https://" + etcd.Endpoint()}, ClusterID: cluster,
+			Access: meta.Access{CAFile: ca.path("ca.crt"), CertFile: ca.path("node.crt"), KeyFile: ca.path("node.key")}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		later := &Store{opts: s.opts, ctx: s.ctx, tls: s.tls.Clone()}
+		later.tls.Time = func() time.Time { return time.Now().Add(ahead) }
+		watched := later.WatchCertificates()
+		testkit.Await(t, "the certificates", func() error {
+			got := ""
+			for _, l := range watched() {
+				got += l.Use + " " + l.Subject + ","
+			}
+			if got != want {
+				return fmt.Errorf("%v ahead, they are %s", ahead, got)
+			}
+			return nil
+		})
 	}
 }

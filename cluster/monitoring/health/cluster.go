@@ -42,6 +42,7 @@ type Cluster struct {
 	Unresolved []string
 	// Certificate is that of the driver at the address Driver, or nil.
 	Certificate *secure.Certificate
+	Lifetimes   []secure.Lifetime // of its other certificates, the first to expire first
 	Driver      string
 }
 
@@ -85,14 +86,15 @@ func (w *Watch) JudgeCluster(c *Cluster) *Report {
 		found = append(found, c.suspension())
 	}
 	if c.EtcdAway != "" {
-		found = append(found, (&Etcd{Away: "from the placement driver, " + c.EtcdAway}).conditions()...)
+		etcd := Etcd{Away: "from the placement driver, " + c.EtcdAway}
+		found = append(found, etcd.conditions(c.Lifetimes, c.Now)...)
 	}
 	for id, err := range c.Deaf {
 		found = append(found, Finding{Code: NoDriver, Severity: Warning, Node: id,
 			Reason: p.node(id) + " accepts no requests of the placement driver: " + err.Error(),
 			Action: "add the placement drivers' addresses to allow in the node's configuration"})
 	}
-	found = append(found, certificate(c.Certificate, c.Now, 0, "placement driver "+c.Driver)...)
+	found = append(found, certificates(c.Certificate, c.Lifetimes, c.Now, 0, "placement driver "+c.Driver)...)
 	found = append(found, unresolved(c.Unresolved, 0, "placement driver "+c.Driver)...)
 	r := w.judge(p, slices.Concat(found, membership(p), gaps(c.Answers)))
 	r.Ready = true

@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/secure"
 )
 
 // EtcdMemberDown means that etcd works, and one of its members doesn't.
@@ -38,12 +40,18 @@ type Etcd struct {
 // EtcdMember is a member of etcd. Down says why it doesn't work, or is empty.
 type EtcdMember struct{ Name, Peers, Down string }
 
-func (e *Etcd) conditions() []Finding {
+func (e *Etcd) conditions(certificates []secure.Lifetime, now time.Time) []Finding {
 	if e.Away != "" {
+		expired := func(l secure.Lifetime) bool {
+			return (l.Use == secure.ForEtcd || l.Use == secure.OfEtcd) && now.After(l.Expires)
+		}
+		action := "start etcd, or repair the connection to it"
+		if slices.ContainsFunc(certificates, expired) || strings.Contains(e.Away, "certificate") {
+			action = "renew or correct the certificates for etcd, here and on its members"
+		}
 		return []Finding{{Code: EtcdAway, Severity: Warning, Fails: true, patience: patienceElection,
 			Reason: "etcd can't be asked: " + direct.Plain(e.Away),
-			Action: "start etcd, or repair the connection to it. Data is served meanwhile, but changefeeds stop, " +
-				"and nothing can be created"}}
+			Action: action + ". Data is served meanwhile, but changefeeds stop, and nothing can be created"}}
 	}
 	return slices.Concat(e.space(), e.membersDown(), e.unasked())
 }

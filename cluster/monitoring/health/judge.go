@@ -58,9 +58,9 @@ func conditions(p *Picture) (all []Finding) {
 	all = append(all, logDamage(p)...)
 	all = append(all, clientMemory(p)...)
 	all = append(all, diskReads(p)...)
-	all = append(all, certificate(p.Certificate, p.Now, p.Node, p.node(p.Node))...)
+	all = append(all, certificates(p.Certificate, p.Lifetimes, p.Now, p.Node, p.node(p.Node))...)
 	all = append(all, unresolved(p.Unresolved, p.Node, p.node(p.Node))...)
-	return append(all, p.Etcd.conditions()...)
+	return append(all, p.Etcd.conditions(p.Lifetimes, p.Now)...)
 }
 
 // membership returns the nodes that are down, and the partitions that have no other.

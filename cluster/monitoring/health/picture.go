@@ -59,6 +59,7 @@ type Picture struct {
 	Unresolved []string
 	// Certificate is nil if the node has none.
 	Certificate *secure.Certificate
+	Lifetimes   []secure.Lifetime // of its other certificates, the first to expire first
 }
 
 // node returns a node's name for people, who know it by its address.

@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -42,6 +43,26 @@ func TestCertificates(t *testing.T) {
 				!strings.Contains(got, c.says) {
 				t.Errorf("%+v: found %q", c, got)
 			}
+		}
+	}
+}
+
+func TestCertificatesOfEtcd(t *testing.T) {
+	end := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	known := []secure.Lifetime{{Use: secure.OfEtcd, Subject: "CN=e1", Issued: end.AddDate(-2, 0, 0), Expires: end}}
+	for days, want := range map[int]string{-31: `^\[\]$`, -29: `tls-expiring.*of etcd "CN=e1"`, 1: "tls-expired"} {
+		now := end.AddDate(0, 0, days)
+		for _, r := range []*Report{
+			new(Watch).Judge(&Picture{Node: 1, Now: now, Lifetimes: known}),
+			new(Watch).JudgeCluster(&Cluster{Now: now, Lifetimes: known}),
+		} {
+			if got := fmt.Sprint(r.Findings); !regexp.MustCompile(want).MatchString(got) {
+				t.Errorf("on day %d: %s", days, got)
+			}
+		}
+		advice := (&Etcd{Away: "no answer"}).conditions(known, now)[0].Action
+		if strings.HasPrefix(advice, "renew") != (days > 0) {
+			t.Errorf("on day %d, the advice is: %s", days, advice)
 		}
 	}
 }

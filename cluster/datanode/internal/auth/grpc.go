@@ -51,6 +51,7 @@ func (g *Guard) guardCall(ctx context.Context, req any, info *grpc.UnaryServerIn
 		answer, err = handle(call.ctx, req)
 	}
 	call.record(req, err)
+	call.logRefusal(err)
 	if list, ok := answer.(*adminpb.ListResponse); ok && err == nil {
 		call.keepVisible(list)
 	}
@@ -64,7 +65,7 @@ func (g *Guard) guardStream(srv any, stream grpc.ServerStream, info *grpc.Stream
 	if err == nil {
 		err = handle(srv, guarded)
 	}
-	if isRefusal(err) {
+	if call.logRefusal(err); isRefusal(err) {
 		e := call.entry(nil, err)
 		if name := guarded.namespace.Load(); name != nil {
 			e.Details["namespace"] = *name

@@ -36,6 +36,16 @@ func (c *grpcCall) record(req any, err error) {
 	}
 }
 
+// logRefusal tells the node's log if a call has ended because of its caller's address.
+func (c *grpcCall) logRefusal(err error) {
+	if !isRefusal(err) {
+		return
+	}
+	if why := c.guard.Rules.Refusal(c.caller); status.Convert(err).Message() == why {
+		c.guard.Rules.LogRefusal(c.caller, why)
+	}
+}
+
 // entry describes a call. req may be nil.
 func (c *grpcCall) entry(req any, err error) audit.Entry {
 	e := audit.Entry{

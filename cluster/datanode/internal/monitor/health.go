@@ -255,7 +255,7 @@ func (m *Health) Look(ctx context.Context) *health.Picture {
 	groups, err := m.o.Raft.Survey(surveying)
 	p.Stalled = err != nil
 	m.lookAtReplicas(p, groups)
-	p.Clock, p.Certificate = m.o.Clocks.lookAtClock(), m.o.Gate.Certificate()
+	p.Clock, p.Certificate, p.Lifetimes = m.o.Clocks.lookAtClock(), m.o.Gate.Certificate(), m.o.Gate.Lifetimes()
 	p.Unresolved = m.o.Auth.Names.Unresolved()
 	p.Damaged = m.o.Keeper.Rebuilds.Damaged(groups)
 	if d := m.driver.Load(); d != nil {

@@ -59,7 +59,7 @@ func (m *Health) collectHealth(out metric.Scrape) {
 	m.collectDisk(out)
 	importHealth(p, out)
 	clockHealth(&p.Clock, out)
-	certificateHealth(p.Certificate, out)
+	certificateHealth(p.Certificate, p.Lifetimes, out)
 	out.Gauge(etcdUp, metric.Bool(p.Etcd.Away == ""))
 	if p.Etcd.Away == "" {
 		out.Gauge(etcdSize, float64(p.Etcd.Size))
@@ -96,10 +96,15 @@ func nodeLabel(id uint64) string {
 var (
 	certificateEnd = metric.Desc("tls_certificate_expiry_timestamp_seconds", "When the node's TLS certificate expires")
 	authorityEnd   = metric.Desc("tls_authority_expiry_timestamp_seconds", "When the authority that signed it expires")
+	otherEnd       = metric.Desc("tls_other_expiry_timestamp_seconds",
+		"When a further certificate that is used or shown expires", "use", "subject")
 )
 
-// certificateHealth exports the ends of a certificate, if the node has one.
-func certificateHealth(c *secure.Certificate, out metric.Scrape) {
+// certificateHealth exports the ends of a certificate, if the node has one, and those of others.
+func certificateHealth(c *secure.Certificate, others []secure.Lifetime, out metric.Scrape) {
+	for _, l := range others {
+		out.Gauge(otherEnd, float64(l.Expires.Unix()), l.Use, l.Subject)
+	}
 	if c != nil {
 		out.Gauge(certificateEnd, float64(c.Expires.Unix()))
 		out.Gauge(authorityEnd, float64(c.AuthorityExpires.Unix()))
