@@ -85,15 +85,16 @@ func membersCommand() *cli.Command {
 func replaceMemberCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "replace",
-		Usage:     "let a member that has lost its disk join etcd again",
+		Usage:     "replace a member of etcd that has lost its disk or its machine",
 		ArgsUsage: "NAME",
-		Description: `The command removes the member and adds a new one with the same peer URLs. Then it prints the
-options with which that member starts. It refuses if the member works, or if another one is down.
+		Description: `The command removes the member and adds a new one, by default with the same peer URLs. Then it
+prints the options with which that member starts.
+It refuses if the member works, or if another one is down.
 
 Example:
    zankv etcd replace --config /etc/zankv/node.json etcd-3`,
 		Flags: append(memberFlags(), &cli.StringFlag{Name: "peer-urls",
-			Usage: "the member's peer `URLS`, separated by commas; needed only if etcd has forgotten its name"}),
+			Usage: "the new member's peer `URLS`, separated by commas; needed at another address, and for a repeat"}),
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {
 				return failure.Misuse(errors.New("want one NAME: zankv etcd members lists them"))

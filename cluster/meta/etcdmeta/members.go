@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -144,12 +146,13 @@ func (s *Store) askMembers(
 	return answers
 }
 
-// ReplaceMember replaces a member that is down by a new one with the same peer URLs, which is to start with an
-// empty data directory. It returns the value of --initial-cluster for that start. It may be repeated.
+// ReplaceMember replaces a member that is down by a new one, which is to start with an empty data directory. It
+// returns the value of --initial-cluster for that start. It may be repeated.
 //
-// A member that has lost its disk can't return under its old id: it has forgotten its votes. peers is needed
-// only if an earlier call has removed the member and broken off.
+// A member that has lost its disk can't return under its old id: it has forgotten its votes. peers are the new
+// member's URLs. They are needed if they differ, or if an earlier call has removed the member and broken off.
 func (s *Store) ReplaceMember(ctx context.Context, name string, peers []string) (string, error) {
+	peers = slices.Sorted(slices.Values(peers)) // as etcd lists them
 	u, err := s.Usage(ctx)
 	if err != nil {
 		return "", err
@@ -160,9 +163,10 @@ func (s *Store) ReplaceMember(ctx context.Context, name string, peers []string) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, replaceWithin)
 	defer cancel()
-	members, err := s.renewMember(ctx, old)
+	next := cmp.Or(strings.Join(peers, ","), old.Peers)
+	members, err := s.renewMember(ctx, old.Peers, next)
 	if err != nil {
-		return "", fmt.Errorf("replace etcd member %s with the peer URLs %s: %w", name, old.Peers, err)
+		return "", fmt.Errorf("replace etcd member %s with the peer URLs %s: %w", name, next, err)
 	}
 	var all []string
 	for _, m := range members {
@@ -176,43 +180,46 @@ func (s *Store) ReplaceMember(ctx context.Context, name string, peers []string) 
 
 // toReplace returns the member that has a name or peer URLs. Only that one may be down.
 func toReplace(members []meta.Member, name string, peers []string) (old meta.Member, err error) {
-	old = meta.Member{Name: name, Peers: strings.Join(peers, ",")}
+	next := strings.Join(peers, ",")
+	if _, err := types.NewURLs(peers); next != "" && err != nil { // before the old member is removed
+		return old, fmt.Errorf("peer URLs: %w", err)
+	}
 	var names []string
 	for _, m := range members {
-		switch wanted := m.Name == name || m.Peers == old.Peers; {
+		switch wanted := m.Name == name || m.Peers == next; {
 		case wanted && m.Down == "":
 			return old, fmt.Errorf("etcd member %s works: stop it first", m.Name)
-		case wanted && old.Peers != "" && m.Peers != old.Peers:
-			return old, fmt.Errorf("etcd member %s has the peer URLs %s, not %s", name, m.Peers, old.Peers)
-		case wanted:
+		case wanted && old.Peers == "":
 			old = m
 		case m.Down != "":
 			err = fmt.Errorf("etcd member %s is down too: start it first, or etcd may lose its quorum", m.Name)
 		}
 		names = append(names, m.Name)
 	}
-	if old.Peers == "" {
+	if old.Peers = cmp.Or(old.Peers, next); old.Peers == "" {
 		return old, fmt.Errorf("etcd has no member %.80q, only %s. If it was removed or replaced already, give its "+
 			"peer URLs", name, strings.Join(names, ", "))
 	}
 	return old, err
 }
 
-// renewMember removes a member and adds one with its peer URLs, as far as that hasn't been done. It returns
-// the members.
-func (s *Store) renewMember(ctx context.Context, old meta.Member) ([]*etcdserverpb.Member, error) {
+// renewMember removes the member with the old peer URLs and adds one with the next, as far as that hasn't been
+// done. It returns the members.
+func (s *Store) renewMember(ctx context.Context, old, next string) ([]*etcdserverpb.Member, error) {
 	ctx = clientv3.WithRequireLeader(ctx)
 	for {
 		list, err := s.client.MemberList(ctx)
 		if err != nil {
 			return nil, err
 		}
-		i := slices.IndexFunc(list.Members, func(m *etcdserverpb.Member) bool { return describe(m).Peers == old.Peers })
-		switch {
-		case i < 0:
-			_, err = s.client.MemberAdd(ctx, strings.Split(old.Peers, ","))
-		case list.Members[i].Name != "":
+		at := func(peers string) int {
+			return slices.IndexFunc(list.Members, func(m *etcdserverpb.Member) bool { return describe(m).Peers == peers })
+		}
+		switch i := at(old); {
+		case i >= 0 && (list.Members[i].Name != "" || old != next):
 			_, err = s.client.MemberRemove(ctx, list.Members[i].ID)
+		case at(next) < 0:
+			_, err = s.client.MemberAdd(ctx, strings.Split(next, ","))
 		default:
 			return list.Members, nil
 		}

@@ -96,7 +96,23 @@ func TestMemberLosesItsDisk(t *testing.T) {
 			t.Fatalf("the initial cluster is %q, want %q: %v", got, initial, err)
 		}
 	}
-	startMember(t, "e2", at(2), at(5), initial, "existing")
+	second := startMember(t, "e2", at(2), at(5), initial, "existing")
+	awaitDown("")
+	second.Close()
+	awaitDown("e2")
+
+	if _, err := s.ReplaceMember(t.Context(), "e2", []string{"10.1.0.4:2380"}); err == nil {
+		t.Error("an address counts as a URL")
+	}
+	moved := at(5)
+	moved.Host = "127.0.0.2:" + moved.Port()
+	initial = strings.Replace(initial, at(5).Host, moved.Host, 1)
+	for range 2 {
+		if got, err := s.ReplaceMember(t.Context(), "e2", []string{moved.String()}); err != nil || got != initial {
+			t.Fatalf("the initial cluster is %q, want %q: %v", got, initial, err)
+		}
+	}
+	startMember(t, "e2", at(2), moved, initial, "existing")
 	awaitDown("")
 }
 
