@@ -36,7 +36,10 @@ func storage(err error, what string) error {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		action = "free space on the archive's disk, or have old segments removed with keep-bytes or keep-age; the " +
 			"write is retried"
-	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
+	case errors.Is(err, syscall.EROFS):
+		action = "check the mount; under systemd, add the archive's directory to ReadWritePaths= of the unit zankv; " +
+			"the write is retried"
+	case errors.Is(err, fs.ErrPermission):
 		action = "let the process's user write into the archive's directory; the write is retried"
 	}
 	return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkStorage, What: "archive: " + what, Action: action, Err: err}

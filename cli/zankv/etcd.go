@@ -78,6 +78,7 @@ func etcdCommand() *cli.Command {
 			if (cert == "") != (key == "") || cert == "" && ca != "" {
 				return errors.New("TLS needs both --cert-file and --key-file")
 			}
+			program.IgnoreHangup(c.Context)
 			server, err := etcdserver.Start(c.Context, etcdserver.Options{
 				DataDir: c.String("data-dir"), Host: c.String("host"), ClientPort: c.Int("client-port"),
 				CertFile: cert, KeyFile: key, ClientCAFile: ca,

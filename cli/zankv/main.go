@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
+	"github.com/zankv/zankv/cli/internal/systemd"
 	"github.com/zankv/zankv/cluster/engine/rocks"
 	"github.com/zankv/zankv/cluster/monitoring/loglevel"
 )
@@ -31,10 +33,11 @@ func main() {
 	ctx, stop := untilSignal()
 	defer stop()
 	if err := program.Dispatch(ctx, app(), os.Args); err != nil && !errors.Is(err, context.Canceled) {
-		fmt.Fprintln(os.Stderr, "zankv:", err)
-		if f, ok := errors.AsType[*failure.Failure](err); ok && f.Action != "" {
-			fmt.Fprintln(os.Stderr, "zankv:", f.Action)
+		f := failure.Failure{Message: err.Error(), Action: failure.ReadOnlyRemedy(err)}
+		if known, ok := errors.AsType[*failure.Failure](err); ok {
+			f.Action = cmp.Or(known.Action, f.Action)
 		}
+		f.Print(systemd.Journal(os.Stderr, systemd.Error), "zankv")
 		stop()
 		os.Exit(1)
 	}
@@ -43,7 +46,7 @@ func main() {
 // untilSignal returns a context that ends with the first signal. A second signal ends the process at
 // once.
 func untilSignal() (context.Context, context.CancelFunc) {
-	ctx, stop := context.WithCancel(context.Background())
+	ctx, stop := context.WithCancel(program.AsProcess(context.Background()))
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() {

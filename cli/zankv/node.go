@@ -18,6 +18,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/sink"
 	"github.com/zankv/zankv/cli/internal/program"
+	"github.com/zankv/zankv/cli/internal/systemd"
 	"github.com/zankv/zankv/cluster/auth/access"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/datanode/config"
@@ -34,7 +35,8 @@ import (
 )
 
 func logger(level slog.Leveler) *slog.Logger {
-	return slog.New(slog.NewTextHandler(&patientWriter{to: os.Stderr}, &slog.HandlerOptions{Level: level}))
+	w := &patientWriter{to: systemd.Journal(os.Stderr, systemd.Info)}
+	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: level}))
 }
 
 // logLevel returns the level of --log-level, or else the configured one.
@@ -76,6 +78,10 @@ func clockOffset() (time.Duration, error) {
 	return offset, nil
 }
 
+// startedAfter is when a node that is still opening counts as started. It may be recovering a long log, or be new and
+// wait for its id from an etcd without a quorum.
+const startedAfter = 5 * time.Second
+
 // runNode runs one data node until a signal stops it. Without --config it prints the help.
 func runNode(c *cli.Context) (err error) {
 	if c.Args().Present() {
@@ -84,6 +90,7 @@ func runNode(c *cli.Context) (err error) {
 	if !c.IsSet("config") {
 		return cli.ShowAppHelp(c)
 	}
+	program.IgnoreHangup(c.Context)
 	conf, err := config.Load(c.String("config"))
 	if err != nil {
 		return err
@@ -145,6 +152,8 @@ func runNode(c *cli.Context) (err error) {
 		Cluster: conf.ClusterID, Nodes: []string{net.JoinHostPort(advertise, strconv.Itoa(conf.GRPCPort))}, Logger: log,
 		TLS: tls,
 	})
+	ofEtcd := store.WatchCertificates()
+	defer time.AfterFunc(startedAfter, systemd.Started).Stop()
 	node, err = datanode.Open(c.Context, datanode.Options{
 		ClusterID: conf.ClusterID, DataDir: conf.DataDir, Advertise: advertise, Tags: conf.Tags, Version: program.Version(),
 		Listeners: listeners, Meta: store, Logger: log, LogLevel: level, EngineName: rocks.Library(), OpenEngine: opener(shared.Rocks, conf),
@@ -169,6 +178,7 @@ func runNode(c *cli.Context) (err error) {
 			BytesPerSecond: conf.ScrubBytesPerSecond,
 		},
 		TLS: keys, TLSMode: conf.FirstMode,
+		OtherCertificates: func() []secure.Lifetime { return append(secure.OfSinks(), ofEtcd()...) },
 		Changefeeds: datanode.Changefeeds{
 			Registry: store.Changefeeds(), Sinks: known.Open, Checks: known.Check, OpenArchive: known.OpenArchive, CloseSinks: known.Close,
 			Off: !conf.RunChangefeeds,
@@ -179,6 +189,7 @@ func runNode(c *cli.Context) (err error) {
 	}
 	log.Info("node started", "id", node.ID(), "cluster", conf.ClusterID, "version", program.Version(),
 		"memory_bytes", shared.Parts.Limit.Bytes, "memory_from", shared.Parts.Limit.Source)
+	systemd.Started()
 	err = node.Run(c.Context)
 	return errors.Join(err, node.Close())
 }

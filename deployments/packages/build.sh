@@ -70,7 +70,7 @@ version=${VERSION#v}
 [[ $version == [0-9]*.* ]] || version=0~$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d.%H%M%S)+$version
 version=${version//-/+}
 package=$work/deb
-install -D -t "$package/DEBIAN" deployments/packages/postinst
+install -D -t "$package/DEBIAN" deployments/packages/{postinst,prerm,postrm}
 mv "$root" "$package/usr"
 mv "$package/usr/share/zsh/site-functions" "$package/usr/share/zsh/vendor-completions" # where Debian's zsh looks
 cat > "$package/DEBIAN/control" <<END

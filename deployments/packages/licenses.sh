@@ -26,6 +26,9 @@ licensed() {
   [ ${#files[@]} -gt 0 ] || fail "found no licence of $2"
 }
 
+# Packages of Go, such as the one that make installs, lack the texts at the top. The libraries that the
+# Go project vendors have the same ones.
+notices "$(go env GOROOT)/src/vendor/golang.org/x/sys" "$out/go"
 notices "$(go env GOROOT)" "$out/go"
 licensed "$out/go" "Go in $(go env GOROOT)"
 

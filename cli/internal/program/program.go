@@ -20,6 +20,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/systemd"
 )
 
 // Main runs the command line of this process, and exits.
@@ -28,9 +29,23 @@ func Main(newApp func(stdin io.Reader, stdout, stderr io.Writer) *cli.App) {
 	// command can finish in order.
 	signal.Ignore(syscall.SIGPIPE)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	code := Run(ctx, newApp(os.Stdin, os.Stdout, os.Stderr), os.Args)
+	code := Run(AsProcess(ctx), newApp(os.Stdin, os.Stdout, os.Stderr), os.Args)
 	stop()
 	os.Exit(code)
+}
+
+type processKey struct{}
+
+// AsProcess marks the context of a command that has its process to itself.
+func AsProcess(ctx context.Context) context.Context {
+	return context.WithValue(ctx, processKey{}, true)
+}
+
+// IgnoreHangup keeps SIGHUP from ending a server. Operators and logrotate send it to ask for a reload.
+func IgnoreHangup(ctx context.Context) {
+	if ctx.Value(processKey{}) != nil {
+		signal.Ignore(syscall.SIGHUP)
+	}
 }
 
 // Prepare sets the fields of an app and its commands that all programs have in common.
@@ -84,7 +99,8 @@ func Dispatch(ctx context.Context, app *cli.App, args []string) error {
 
 // Warn prints a warning on standard error.
 func Warn(app *cli.App, text string) {
-	_, _ = fmt.Fprintf(cmp.Or[io.Writer](app.ErrWriter, os.Stderr), "%s: warning: %s\n", app.Name, text)
+	w := systemd.Journal(cmp.Or[io.Writer](app.ErrWriter, os.Stderr), systemd.Warning)
+	_, _ = fmt.Fprintf(w, "%s: warning: %s\n", app.Name, text)
 }
 
 // withHelpOption turns the command "help WORDS" into "WORDS --help".
@@ -114,13 +130,14 @@ func Run(ctx context.Context, app *cli.App, args []string) int {
 	if err == nil {
 		return 0
 	}
-	f := failure.Of(err)
+	f, w := failure.Of(err), systemd.Journal(app.ErrWriter, systemd.Error)
+	f.Action = cmp.Or(failure.ReadOnlyRemedy(err), f.Action)
 	switch {
 	case f.Message == "": // the command has already printed everything
 	case slices.Contains(args, "--json") || slices.Contains(args, "-json"):
-		f.PrintJSON(app.ErrWriter)
+		f.PrintJSON(w)
 	default:
-		f.Print(app.ErrWriter, app.Name)
+		f.Print(w, app.Name)
 	}
 	return f.Code.Exit()
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/cdc/doctor"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
+	"github.com/zankv/zankv/cli/internal/systemd"
 	"github.com/zankv/zankv/cluster/auth/access"
 	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/meta"
@@ -121,15 +122,16 @@ func serve(c *cli.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	level := conf.LogLevel.Var()
-	log := slog.New(slog.NewTextHandler(c.App.ErrWriter, &slog.HandlerOptions{Level: level}))
+	program.IgnoreHangup(c.Context)
+	level, stderr := conf.LogLevel.Var(), systemd.Journal(c.App.ErrWriter, systemd.Info)
+	log := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: level}))
 	store, err := etcdmeta.Open(etcdmeta.Options{Endpoints: conf.EtcdAddresses, ClusterID: conf.ClusterID, Access: conf.Access, DriverRole: conf.LearnerRole, Logger: log})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
 	program.WarnOfIgnored(c, log, conf.Ignored)
-	changes := audit.NewStream(c.App.ErrWriter)
+	changes := audit.NewStream(stderr)
 	if conf.AuditLogFile != "" {
 		if changes, err = audit.Open(conf.AuditLogFile, log.Error); err != nil {
 			return err
@@ -146,5 +148,6 @@ func serve(c *cli.Context) (err error) {
 		OperatorToken: token, DistrustLoopback: !conf.TrustLoopback,
 		LearnerRole: conf.LearnerRole, Balance: conf.AutoBalance, Window: window, Grace: time.Duration(conf.ReplaceAfterSeconds) * time.Second,
 		TLS: keys, TLSMode: conf.FirstMode, SampleEvery: placedriver.UsualSampling, Doctor: doctor.ForConsole{},
+		OtherCertificates: store.WatchCertificates(), OnStart: systemd.Started,
 	}).Run(c.Context)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
+	"github.com/zankv/zankv/cli/internal/systemd"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/replay/syncer"
 	"github.com/zankv/zankv/replay/viakafka"
@@ -144,12 +145,15 @@ func runSync(c *cli.Context) error {
 	if err := set.checkTLS(c); err != nil {
 		return err
 	}
-	screen := &screen{w: c.App.ErrWriter, live: term.Is(c.App.ErrWriter) && !c.Bool("quiet") && !c.Bool("json")}
+	live := term.Is(c.App.ErrWriter) && !c.Bool("quiet") && !c.Bool("json")
+	screen := &screen{w: systemd.Journal(c.App.ErrWriter, systemd.Info), live: live}
 	options.Logger, options.Version = syncLogger(c, screen), program.Version()
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(heapLimit(cmp.Or(options.MemoryBytes, worker.DefaultBudget)))
 	}
 	profiles.serve(options.Logger, http.DefaultServeMux)
+	program.IgnoreHangup(c.Context)
+	systemd.Started()
 	return carry(c, options, figures, screen)
 }
 

@@ -7,6 +7,7 @@ initial-advertise-peer-urls: https://10.1.0.1:2380
 initial-cluster: 10.1.0.1=https://10.1.0.1:2380,10.1.0.2=https://10.1.0.2:2380,10.1.0.3=https://10.1.0.3:2380
 auto-compaction-mode: periodic
 auto-compaction-retention: 1h
+log-outputs: [systemd/journal]
 client-transport-security: &tls
   client-cert-auth: true
   trusted-ca-file: /etc/zankv/etcd-ca.crt
