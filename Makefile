@@ -55,7 +55,7 @@ test-system: deps-system ## second tier: tools, simulations, released data, and 
 	@go run ./cli/test/runner $(RACE) system
 
 # The parts that `make test-release` runs. deployments/manual/developing.md says what they cover.
-PART := node streams tools clients e2e crashes faults formats install drills1 drills2
+PART := node streams tools clients e2e crashes faults formats install containers drills1 drills2
 
 test-release: deps-test ## last tier: every test, with the race detector, and 200 drills (PART='node tools')
 	@.ci/release $(PART)
@@ -89,7 +89,7 @@ ahead: tools
 conformance: deps ## compare with current Redis and Valkey, and record their newer replies; needs micromamba
 	@.ci/conformance
 
-containers: deps ## check the Dockerfile, the Compose files and the Helm chart without containers; needs micromamba
+containers: deps ## run the image, the Compose files, the Helm chart and a fresh Debian in podman; needs root and micromamba
 	@.ci/containers
 
 fuzz: deps ## run every fuzz target for a moment (FUZZTIME=10s)

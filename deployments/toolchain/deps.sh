@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs what is missing of the Debian packages that a purpose needs: build, client (redis-cli), check, test,
-# kafka (a broker), system (for `make test-system`), or release (for `make test-release`, besides all of those).
+# kafka (a broker), system (for `make test-system`), release (for `make test-release`, besides all of those), or
+# containers (for `make containers`).
 #
 #   deployments/toolchain/deps.sh build test
 #
@@ -29,7 +30,7 @@ for purpose in "$@"; do
       command -v javac > /dev/null || packages+=(default-jdk-headless)
       command -v python3 > /dev/null || packages+=(python3)
       ;;
-    release) packages+=(binutils passwd)
+    release) packages+=(binutils debootstrap systemd-container)
       command -v ip > /dev/null || packages+=(iproute2)
       # The browser for the console's tests. Ubuntu has it only as a snap, which its package installs.
       if ! command -v chromium chromium-browser google-chrome > /dev/null; then
@@ -44,11 +45,12 @@ for purpose in "$@"; do
         packages+=(ruby-sidekiq php-cli php-illuminate-cache php-illuminate-redis php-predis php-redis)
       fi
       ;;
+    containers) packages+=(debootstrap podman crun netavark aardvark-dns iptables iproute2 redis-tools curl openssl) ;;
     kafka)
       command -v java > /dev/null || packages+=(default-jre-headless)
       command -v mvn > /dev/null || packages+=(maven)
       ;;
-    *) echo "deps.sh: no purpose '$purpose': build, client, check, test, kafka, system or release" >&2; exit 2 ;;
+    *) echo "deps.sh: no purpose '$purpose': build, client, check, test, kafka, system, release or containers" >&2; exit 2 ;;
   esac
 done
 

@@ -4,6 +4,7 @@ package install
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -37,10 +38,11 @@ func TestChartValues(t *testing.T) {
 }
 
 func TestChartWithoutTLS(t *testing.T) {
-	if !apart(t) {
+	e := withImage(t)
+	if e == nil {
 		return
 	}
-	r := &release{engine: newEngine(t), zones: []string{"", "", ""}}
+	r := &release{engine: e, zones: []string{"", "", ""}}
 	r.objects = render(t, "allow={10.0.0.0/8}", "backup.claim=backups",
 		"namespaces[0].name=default,namespaces[0].port=16379,namespaces[0].sentinelPort=26379",
 		"syncers[0].name=b,syncers[0].config.target=dc-b:12382")
@@ -48,7 +50,7 @@ func TestChartWithoutTLS(t *testing.T) {
 	await(t, `^zankv-node-\d.zankv-node.db.svc.cluster.local\n16379\n`,
 		"redis-cli", "-h", nodes[0].address, "-p", "26379", "sentinel", "get-master-addr-by-name", "default")
 
-	other := &container{hostname: "dc-b", names: []string{"dc-b"}, networks: []string{"pods"},
+	other := &container{hostname: "dc-b", names: []string{"dc-b"},
 		volumes: []string{r.volume(nil) + ":/var/lib/zankv"},
 		command: strings.Fields("zankv local --cluster-id dc-b --nodes 1 --replicas 1 --partitions 1 " +
 			"--host 0.0.0.0 --advertise dc-b --data-dir /var/lib/zankv/local")}
@@ -60,13 +62,16 @@ func TestChartWithoutTLS(t *testing.T) {
 
 // TestChartWithTLS takes its certificates, secrets and values from containers.md.
 func TestChartWithTLS(t *testing.T) {
-	if !apart(t) {
+	e := withImage(t)
+	if e == nil {
 		return
 	}
-	r := &release{engine: newEngine(t), secrets: map[string]map[string]string{}, zones: []string{"a", "b", "c"}}
+	r := &release{engine: e, secrets: map[string]map[string]string{}, zones: []string{"a", "b", "c"}}
 	sh := newShell(t, nil)
+	sh.run(fmt.Sprintf(`zankv() { env %s podman run --rm --network=none --user=0 -v "$PWD:/here" -w /here %s zankv "$@"; }`,
+		"CONTAINERS_CONF="+os.Getenv("CONTAINERS_CONF")+" CONTAINERS_STORAGE_CONF="+os.Getenv("CONTAINERS_STORAGE_CONF"), image))
 	// These functions print what the page asks of the two programs.
-	sh.run("PATH=" + r.image + `/bin:$PATH; kubectl() { echo "kubectl $*"; }; helm() { echo "helm $*"; }`)
+	sh.run(`kubectl() { echo "kubectl $*"; }; helm() { echo "helm $*"; }`)
 	var values []string
 	for line := range strings.Lines(sh.follow(readPage(t, "containers.md"))) {
 		words := strings.Fields(line)
@@ -108,6 +113,7 @@ func (r *release) check(nodeList string, client ...string) []pod {
 	setUp()
 	redis(nodes[0], "OK", "set", "greeting", "hello")
 	redis(nodes[2], "hello", "get", "greeting")
+	r.awaitGreeting(drivers[0].container, "--nodes", nodes[1].names[0]+":12382")
 	await(t, nodeList, r.inside(drivers[0].container, "placedriver", "ctl", "node", "list")...)
 
 	nodes[1].off()

@@ -46,8 +46,11 @@ type podSpec struct {
 }
 
 type containerSpec struct {
-	Command   []string
-	Env       []variable
+	Command  []string
+	Env      []variable
+	Security struct {
+		ReadOnly bool `yaml:"readOnlyRootFilesystem"`
+	} `yaml:"securityContext"`
 	Startup   *probe `yaml:"startupProbe"`
 	Readiness *probe `yaml:"readinessProbe"`
 	Liveness  *probe `yaml:"livenessProbe"`
@@ -145,7 +148,7 @@ func (r *release) pod(owner *object, name, zone string) pod {
 	if owner.Kind == "CronJob" {
 		spec = owner.Spec.Job.Spec.Template.Spec
 	}
-	p := pod{&container{hostname: name, networks: []string{"pods"}}, spec.Containers[0]}
+	p := pod{&container{hostname: name, readOnly: spec.Containers[0].Security.ReadOnly}, spec.Containers[0]}
 	about := map[string]string{
 		"metadata.name": name, "metadata.labels['topology.kubernetes.io/zone']": zone, "spec.nodeName": "under-" + name,
 	}

@@ -1,25 +1,34 @@
 package install
 
 import (
-	"bufio"
+	"bytes"
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 
+	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cli/test/processes"
 )
 
-// apart reports whether the test has a network of its own, with a switch for machines. If not, it
-// runs the test again in one, and the caller returns.
+// apart builds the packages, and is like ownNetwork.
 func apart(t *testing.T) bool {
 	t.Helper()
 	dist(t, "*.tar.gz") // building may need the real network
+	return ownNetwork(t)
+}
+
+// ownNetwork reports whether the test has a network of its own, with a switch and without a route out. If not, it
+// runs the test again in one, and the caller returns.
+func ownNetwork(t *testing.T) bool {
+	t.Helper()
 	inside, err := processes.Apart("^"+t.Name()+"$", t.Output())
 	must(t, err)
 	if inside {
@@ -37,58 +46,91 @@ func ip(t *testing.T, wrapper []string, lines ...string) {
 	}
 }
 
-// machine is an empty computer on the switch: see testdata/machine.sh.
+// debian returns a root file system: see the script.
+func debian(t *testing.T, kind string) string {
+	t.Helper()
+	testkit.NeedsProcess(t)
+	return filepath.Join(strings.TrimSpace(run(t, source(t, "deployments/toolchain/debian/install.sh"))), kind)
+}
+
+// machine is a Debian with systemd on the switch: see testdata/machine.sh.
 type machine struct {
 	address string
-	root    string // its root directory, without the mounts
-	pid     string // of its first process
+	cgroup  string // its directory, which is named like the address
 	off     func() // ends all its processes at once
 }
 
-// newMachine starts a machine. Each volume is DIRECTORY:PLACE. A test that fails shows the end of
-// each file in the machine's /var/log.
-func newMachine(t *testing.T, name, address string, volumes ...string) *machine {
+// bootMachines boots machines with the addresses 1 and so on in a network. They share /backup.
+func bootMachines(t *testing.T, network string, n int, options ...string) (all []*machine) {
 	t.Helper()
-	m := &machine{address: address, root: t.TempDir()}
-	cmd := exec.Command("testdata/machine.sh", append([]string{m.root, name}, volumes...)...)
-	cmd.Stderr = os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{
-		Cloneflags:   syscall.CLONE_NEWPID | syscall.CLONE_NEWNET | syscall.CLONE_NEWUTS,
-		Unshareflags: syscall.CLONE_NEWNS, // with this, Go also makes all mounts private
-	}
-	in, err := cmd.StdinPipe()
+	options = append(options, "--bind="+t.TempDir()+":/backup", "--bind=/dev/fuse")
+	mount := strings.Fields(run(t, "findmnt", "-nt", "cgroup2", "-o", "TARGET"))[0]
+	own := regexp.MustCompile(`(?m)^0::(.*)`).FindStringSubmatch(read(t, "/proc/self/cgroup"))[1]
+	groups, err := os.MkdirTemp(mount+own, "zankv-")
 	must(t, err)
-	out, err := cmd.StdoutPipe()
-	must(t, err)
-	must(t, cmd.Start())
-	m.pid = strconv.Itoa(cmd.Process.Pid)
-	m.off = sync.OnceFunc(func() {
-		in.Close()
-		if err := cmd.Wait(); err != nil {
-			t.Errorf("machine %s: %v", name, err)
-		}
-	})
-	t.Cleanup(func() {
-		m.off()
-		if t.Failed() {
-			m.showLogs(t, name)
-		}
-	})
-	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
-		t.Fatalf("machine %s doesn't start: %v", name, err)
+	t.Cleanup(func() { must(t, try("find", groups, "-depth", "-type", "d", "-delete")) })
+	for i := range n {
+		m := &machine{address: fmt.Sprint(network, i+1)}
+		m.cgroup = filepath.Join(groups, m.address)
+		m.start(t, options)
+		all = append(all, m)
 	}
-	cable := "cable" + m.pid
-	ip(t, nil, fmt.Sprintf("link add %s type veth peer name eth0 netns %s", cable, m.pid),
-		"link set "+cable+" master switch up")
-	ip(t, []string{"nsenter", "--target", m.pid, "--net"},
-		"link set lo up", "addr add "+address+"/8 dev eth0", "link set eth0 up")
-	return m
+	for _, m := range all {
+		m.awaitBoot(t)
+	}
+	return all
 }
 
-func (m *machine) showLogs(t *testing.T, name string) {
-	logs, _ := filepath.Glob(filepath.Join(m.root, "var/log/*.log"))
-	for _, log := range logs {
-		text := read(t, log)
-		t.Logf("%s, %s:\n%s", name, filepath.Base(log), text[max(0, len(text)-1000):])
+func (m *machine) start(t *testing.T, options []string) {
+	must(t, os.Mkdir(m.cgroup, 0o755))
+	group, err := os.Open(m.cgroup)
+	must(t, err)
+	defer group.Close()
+	var console bytes.Buffer
+	cmd := exec.Command("testdata/machine.sh", append([]string{debian(t, "host"), t.TempDir()}, options...)...)
+	cmd.Stdout, cmd.Stderr = &console, &console
+	cmd.SysProcAttr = &syscall.SysProcAttr{
+		UseCgroupFD: true, CgroupFD: int(group.Fd()), Pdeathsig: syscall.SIGKILL,
+		Cloneflags:   syscall.CLONE_NEWPID | syscall.CLONE_NEWNET,
+		Unshareflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWCGROUP, // with this, Go also makes all mounts private
 	}
+	power, err := cmd.StdinPipe()
+	must(t, err)
+	must(t, cmd.Start())
+	m.off = sync.OnceFunc(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
+	t.Cleanup(func() {
+		journal, err := m.run("journalctl -n 12 -o cat -u zankv -u placedriver -u 'zankv-[bs]*'; systemctl --failed -q")
+		if m.off(); err != nil {
+			journal = console.String()
+		}
+		if t.Failed() {
+			t.Logf("%s:\n%s", m.address, journal[max(0, len(journal)-3000):])
+		}
+	})
+	pid := strconv.Itoa(cmd.Process.Pid)
+	ip(t, nil, "link add cable"+pid+" type veth peer name eth0 netns "+pid, "link set cable"+pid+" master switch up")
+	ip(t, []string{"nsenter", "--target", pid, "--net"},
+		"link set lo up", "addr add "+m.address+"/8 dev eth0", "link set eth0 up")
+	must(t, power.Close())
+}
+
+func (m *machine) run(command string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
+	defer cancel()
+	return processes.Output(ctx, "env", "MACHINES="+filepath.Dir(m.cgroup), "testdata/ssh", "root@"+m.address, command)
+}
+
+func (m *machine) awaitBoot(t *testing.T) {
+	t.Helper()
+	processes.Await(t, "the boot of "+m.address, func(context.Context) error {
+		_, err := m.run("[ ! -e /run/rebooting ] && systemctl is-active multi-user.target")
+		return err
+	})
+}
+
+func (m *machine) reboot(t *testing.T) {
+	t.Helper()
+	_, err := m.run("touch /run/rebooting && systemctl --no-block reboot")
+	must(t, err)
+	m.awaitBoot(t)
 }

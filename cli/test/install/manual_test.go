@@ -22,14 +22,11 @@ import (
 
 // TestManual follows three-machines.md, and then users.md and partitions.md in the same shell.
 func TestManual(t *testing.T) {
-	t.Parallel()
-	if !apart(t) {
+	if debian(t, "host"); !apart(t) {
 		return
 	}
-	old, next := threeMachines(t, "10.1.0."), threeMachines(t, "10.2.0.")
-	sh := newShell(t, append(old, next...))
-	archive := dist(t, "*.tar.gz")
-	must(t, os.Symlink(archive, filepath.Join(sh.dir, filepath.Base(archive))))
+	old, next := bootMachines(t, "10.1.0.", 3), bootMachines(t, "10.2.0.", 3)
+	sh := shellWithArchive(t, append(old, next...))
 
 	three := readPage(t, "three-machines.md")
 	install, try := three.find(t, "2."), three.find(t, "6.")
@@ -75,21 +72,16 @@ on $a 'env=/etc/zankv/backup-shop.env
 	// The examples are the files that these commands have written, so they load.
 	examples := source(t, "deployments/examples/config")
 	for _, name := range filesIn(t, examples) {
-		if got := read(t, old[0].root, "etc/zankv", name); got != read(t, examples, name) {
+		if got := sh.run("on $old_host 'cat /etc/zankv/" + name + "'"); got != read(t, examples, name) {
 			t.Errorf("the example %s differs from the manual's:\n%s", name, got)
 		}
 	}
 }
 
-// threeMachines returns machines with testdata/systemctl that share /backup.
-func threeMachines(t *testing.T, network string) (all []*machine) {
-	t.Helper()
-	backup, sbin := t.TempDir(), t.TempDir()
-	run(t, "cp", "testdata/systemctl", sbin)
-	for _, n := range []string{"1", "2", "3"} {
-		all = append(all, newMachine(t, network+n, network+n, backup+":/backup", sbin+":/usr/local/sbin"))
-	}
-	return all
+func shellWithArchive(t *testing.T, machines []*machine) *shell {
+	sh, archive := newShell(t, machines), dist(t, "*.tar.gz")
+	must(t, os.Symlink(archive, filepath.Join(sh.dir, filepath.Base(archive))))
+	return sh
 }
 
 func want(t *testing.T, output, pattern string) {

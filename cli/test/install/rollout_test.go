@@ -18,7 +18,8 @@ import (
 
 // TestChartInControlPlane lets Kubernetes validate, schedule and upgrade the chart's objects.
 func TestChartInControlPlane(t *testing.T) {
-	if !apart(t) {
+	_, err := processes.Build(false) // it may need the real network
+	if must(t, err); !ownNetwork(t) {
 		return
 	}
 	k, chart := newControlPlane(t), source(t, "deployments/helm/zankv")

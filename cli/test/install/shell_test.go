@@ -60,7 +60,7 @@ func newShell(t *testing.T, machines []*machine) *shell {
 	tools := t.TempDir()
 	must(t, os.Symlink(source(t, "cli/test/install/testdata/ssh"), filepath.Join(tools, "ssh")))
 	for _, m := range machines {
-		must(t, os.WriteFile(filepath.Join(tools, m.address), []byte(m.pid), 0o600))
+		must(t, os.Symlink(m.cgroup, filepath.Join(tools, m.address)))
 	}
 	s := &shell{t: t, dir: t.TempDir()}
 	cmd := exec.Command("bash", "-e")

@@ -30,9 +30,7 @@ func TestUnitsWaitForTheirMounts(t *testing.T) {
 				required := slices.ContainsFunc(unitSetting(t, unit, "RequiresMountsFor"), func(mount string) bool {
 					return strings.HasPrefix(mount+"/", dir+"/")
 				})
-				mount := dir[1:] + ".mount"
-				wanted := slices.Contains(unitSetting(t, unit, "After"), mount) && slices.Contains(unitSetting(t, unit, "Wants"), mount)
-				if !required && !wanted {
+				if !required {
 					t.Errorf("%s writes to %s, and doesn't wait for its mount", unit, dir)
 				}
 			}

@@ -35,11 +35,14 @@ const (
 // apartEnv is set in a process that Apart has started.
 const apartEnv = "ZANKV_APART"
 
+// IsApart reports whether Apart has started this process.
+func IsApart() bool { return os.Getenv(apartEnv) != "" }
+
 // Apart reports whether this process has a network namespace of its own. If not, it runs the test
 // program again in one, for the tests that a pattern names, with its output to out. Users other than
 // root need a kernel that lets them create namespaces.
 func Apart(tests string, out io.Writer) (apart bool, err error) {
-	if os.Getenv(apartEnv) != "" {
+	if IsApart() {
 		return true, nil
 	}
 	cmd := exec.Command(os.Args[0], "-test.run", tests, "-test.v")

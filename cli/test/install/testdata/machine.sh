@@ -1,38 +1,25 @@
 #!/usr/bin/env bash
-# Makes an empty machine in a directory, prints "ready", and keeps it until standard input ends. The caller gives it
-# namespaces of its own, so its processes and mounts end with it.
+# Boots Debian with systemd when standard input ends, and again after each reboot. The caller gives it namespaces and
+# a cgroup of its own, so its processes and mounts end with it.
 #
-#   machine.sh ROOT NAME [DIRECTORY:PLACE]...    each DIRECTORY is mounted at PLACE in the machine
+#   machine.sh IMAGE DIRECTORY [OPTION]...    IMAGE stays unchanged. The options are for systemd-nspawn
 set -euo pipefail
 [ $$ = 1 ] || { echo "machine.sh needs namespaces of its own" >&2; exit 2; }
-root=$1 name=$2
+image=$1 dir=$2
 shift 2
 umask 022
-PATH=$PATH:/usr/sbin # for chroot
+read -r || true
 
-mount --bind "$root" "$root"
-cd "$root"
-chmod 755 .
-mkdir -p usr dev proc sys etc/{alternatives,ssl} root run tmp var/{lib,log,cache}
-chmod 1777 tmp
-for dir in usr dev proc sys etc/alternatives etc/ssl; do mount --rbind "/$dir" "$dir"; done
-mount -o remount,bind,ro "$root/usr"
+mount -t proc proc /proc
+mount -t cgroup2 cgroup2 /sys/fs/cgroup
+mount -t tmpfs tmpfs /run
 # In memory, the programs don't hold up other tests' disk writes, and a full disk of the host is no finding of a node.
-for dir in usr/local var/lib; do mount -t tmpfs -o size=4g,mode=755 machine "$dir"; done
-for dir in bin sbin lib lib64; do ln -s "usr/$dir" "$dir"; done
-for volume in "$@"; do
-  mkdir -p ".${volume#*:}"
-  mount --bind "${volume%%:*}" ".${volume#*:}"
-done
+mount -t tmpfs -o size=6g disk "$dir"
+mkdir "$dir"/{changes,work,root}
+mount -t overlay -o "lowerdir=$image,upperdir=$dir/changes,workdir=$dir/work" root "$dir/root"
 
-echo 'root:x:0:0::/root:/bin/bash' > etc/passwd
-echo 'root:x:0:' > etc/group
-echo 'hosts: files' > etc/nsswitch.conf
-echo '127.0.0.1 localhost' > etc/hosts
-# A user other than root has only one id here. Then zankv is a second name for it.
-if [ "$(awk '{print $3; exit}' /proc/self/uid_map)" = 1 ]; then
-  echo 'zankv:x:0:0::/var/lib/zankv:/usr/sbin/nologin' >> etc/passwd
-  echo 'zankv:x:0:' >> etc/group
-fi
-hostname "$name"
-exec chroot . bash -c 'echo ready; read -r || true'
+rebooted=133
+until systemd-nspawn --quiet --boot --directory "$dir/root" --machine host --register=no --keep-unit \
+  --console=read-only --link-journal=no --resolv-conf=off --timezone=off --rlimit="NOFILE=1024:$(ulimit -Hn)" "$@"; do
+  [ $? = $rebooted ]
+done
