@@ -121,7 +121,9 @@ func (p *failbackPrinter) say(l failback.Line) {
 		}
 		_ = feeds.JSONLine(p.c.App.Writer, object) // a closed pipe must not stop the run
 	case l.Flag != "":
-		p.detail(l, "stopped for a decision") // the returned error has the question
+		if p.shown[l.State]++; p.shown[l.State] == 1 {
+			p.detail(l, "stopped for a decision") // the returned error has the questions
+		}
 	case l.File != "":
 		p.detail(l, "saved "+l.Message)
 	default:

@@ -55,7 +55,7 @@ func TestFailbackAsksAboutUsersAndLibraries(t *testing.T) {
 		loadLibrary(t, w.A, "orders", 1)
 		do(t, w.A, "acl setuser late on >a allkeys")
 		said, text := w.failback(t, 3, "")
-		if wantNamed(t, said, "question", "--force"); !strings.Contains(text, "late") {
+		if wantNamed(t, said, "question", "--force --contested"); !strings.Contains(text, "late") {
 			t.Error(text)
 		}
 

@@ -28,6 +28,7 @@ type delivery struct {
 	// due are the effects that prepare has yet to deal with.
 	due       []*forecast.Effect
 	deadlines deadlines
+	diverging int // keys that the links won't make equal
 }
 
 func (d *delivery) close() {
@@ -109,6 +110,9 @@ func (d *delivery) foresee(ctx context.Context, keys [][]byte) error {
 		slices.SortFunc(all, func(a, b *forecast.Effect) int { return bytes.Compare(a.Key, b.Key) })
 		holds := false
 		for _, e := range all {
+			if e.Diverges && !d.keeps(e) {
+				d.diverging++
+			}
 			if d.last = max(d.last, e.Last); e.Changes || e.Deadline != 0 || d.keeps(e) {
 				// watch must not stop a link for each key that expires.
 				d.due, holds = append(d.due, e), holds || e.Loses || !d.linking

@@ -3,7 +3,7 @@
 //
 // Model. A run reads the clusters and takes the remaining steps: it closes A, saves A's unsent writes, runs both
 // links, settles the keys that differ, and switches over. It keeps no state, so it may be killed and repeated on
-// any machine. Where data would be given up, it ends with a question, which an option answers in the next run.
+// any machine. Where data would be given up, it ends with questions, which options answer in the next run.
 //
 // Invariants:
 //
@@ -116,7 +116,7 @@ func Run(ctx context.Context, o Options) error {
 	a, b := r.a.ID, r.b.ID
 	saving := &saving{run: r}
 	defer saving.close()
-	inspection := &inspection{run: r}
+	inspection := &inspection{run: r, next: saving}
 	settling := &settling{run: r}
 	steps := []step{
 		{"yield", "close " + a + " to clients", roles.yield},
@@ -159,9 +159,11 @@ func (r *run) do(ctx context.Context, s step) error {
 	found, err := s.do(ctx)
 	err = cmp.Or(err, r.files.release())
 	done := switchover.Line{State: switchover.Done, Message: found, TookMS: time.Since(began).Milliseconds()}
-	if q, asks := errors.AsType[*question](err); asks {
-		r.say(Line{Line: switchover.Line{State: Question, Message: q.Message}, Flag: q.flag})
-		return q.Failure
+	if all, asks := errors.AsType[questions](err); asks {
+		for _, q := range all {
+			r.say(Line{Line: switchover.Line{State: Question, Message: q.text}, Flag: q.flag})
+		}
+		return all.failure()
 	}
 	if err != nil {
 		done.State, done.Message = switchover.Failed, err.Error()
@@ -181,16 +183,6 @@ func (r *run) stopped(err error) error {
 	f.Action = strings.TrimPrefix(fmt.Sprintf("%s. Clients can write to %s meanwhile, and the command may be repeated",
 		f.Action, r.b.ID), ". ")
 	return f
-}
-
-// question is a refusal that an option answers.
-type question struct {
-	*failure.Failure
-	flag string
-}
-
-func ask(flag, answers, format string, args ...any) error {
-	return &question{failure.New(failure.Refused, answers, format, args...), flag}
 }
 
 func (r *run) say(l Line) {

@@ -20,23 +20,43 @@ import (
 )
 
 // inspection looks for the obstacles that need a person, before a link runs.
-type inspection struct{ *run }
+type inspection struct {
+	*run
+	next *saving
+	open questions
+	// restored says that A has keys from a backup. The next step would take them for unsent writes.
+	restored bool
+}
 
 func (in *inspection) check(ctx context.Context) (string, error) {
-	if err := in.sameNamespaces(ctx); err != nil {
+	if err := in.open.collect(in.sameNamespaces(ctx)); err != nil {
 		return "", err
 	}
-	if err := in.findThirds(ctx); err != nil {
+	err := in.checkNamespaces(ctx)
+	if len(in.open) == 0 && err != nil {
 		return "", err
+	}
+	if len(in.open) > 0 { // an error may follow from their causes
+		if !in.restored && err == nil {
+			_ = in.open.collect(in.next.preview(ctx))
+		}
+		return "", in.open
+	}
+	return fmt.Sprintf("%s is the primary of %s", in.b.ID, strings.Join(in.namespaces, ", ")), nil
+}
+
+func (in *inspection) checkNamespaces(ctx context.Context) error {
+	if err := in.findThirds(ctx); err != nil {
+		return err
 	}
 	for _, check := range []func(context.Context, string) error{in.ownLog, in.settings, in.unrestored} {
 		for _, name := range in.namespaces {
-			if err := check(ctx, name); err != nil {
-				return "", err
+			if err := in.open.collect(check(ctx, name)); err != nil {
+				return err
 			}
 		}
 	}
-	return fmt.Sprintf("%s is the primary of %s", in.b.ID, strings.Join(in.namespaces, ", ")), nil
+	return nil
 }
 
 // sameNamespaces asks about a namespace that only one cluster has.
@@ -113,7 +133,7 @@ func (in *inspection) ownLog(ctx context.Context, name string) error {
 		return err
 	}
 	for _, id := range slices.Sorted(maps.Keys(in.thirds)) {
-		if err := in.notAhead(ctx, id, name); err != nil {
+		if err := in.open.collect(in.notAhead(ctx, id, name)); err != nil {
 			return err
 		}
 	}
@@ -207,13 +227,13 @@ func (in *inspection) unrestored(ctx context.Context, name string) error {
 		return client.Wrong("namespace "+name, err)
 	}
 	keys := term.Count(uint64(found.Keys), "key")
-	switch {
+	switch in.restored = true; {
 	case !in.DiscardRestored:
 		return ask("--discard-restored", fmt.Sprintf("add --discard-restored to delete them, so that %s fills %s. "+
 			"To replicate them instead: zankv-repair restored --nodes %s --namespace %s --keep", in.b.ID, in.a.ID,
 			in.a, name),
 			"namespace %s of %s was filled from a backup, and its %s would overwrite newer ones", name, in.a.ID, keys)
-	case in.Switch.DryRun:
+	case in.Switch.DryRun || len(in.open) > 0:
 		in.warn("would discard %s of namespace %s in %s", keys, name, in.a.ID)
 		return nil
 	}

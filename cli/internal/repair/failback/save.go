@@ -18,6 +18,7 @@ type saving struct {
 	deliveries []*delivery
 	// paused says that pause has run, and unheld that it has found no changefeed.
 	paused, unheld bool
+	previewing     bool
 }
 
 // rounds is how often a key is looked at again because a client has written it in the meantime.
@@ -52,14 +53,35 @@ func (s *saving) save(ctx context.Context) (string, error) {
 	if n := s.count(s.keeps); n > 0 {
 		text += fmt.Sprintf("; %s keeps its content of %s", s.b.ID, term.Count(n, "key"))
 	}
-	question := s.ask()
-	if question == nil {
-		question = s.askAboutLibraries(ctx)
+	open := s.keyQuestions()
+	err := open.collect(s.askAboutLibraries(ctx))
+	if len(open) > 0 || s.previewing {
+		open = append(open, s.foreseenQuestions()...)
 	}
-	if question == nil && !s.Switch.DryRun {
+	if err = cmp.Or(err, open.err()); err == nil && !s.Switch.DryRun {
 		return text, s.prepare(ctx)
 	}
-	return text, cmp.Or(s.saveIfUnheld(ctx), question)
+	return text, cmp.Or(s.saveIfUnheld(ctx), err)
+}
+
+// preview returns the step's questions, and changes nothing. The run must end afterwards.
+func (s *saving) preview(ctx context.Context) error {
+	s.Switch.DryRun, s.previewing = true, true
+	_, err := s.save(ctx)
+	return err
+}
+
+// foreseenQuestions returns the question that the step settle will ask, as far as the forecast shows it.
+func (s *saving) foreseenQuestions() questions {
+	n := 0
+	for _, d := range s.deliveries {
+		n += d.diverging
+	}
+	if n == 0 || s.Diverged != "" {
+		return nil
+	}
+	return questions{{"--diverged", fmt.Sprintf("add --diverged %s, %s or %s, or decide when the links have caught up",
+		s.b.ID, s.a.ID, Newest), fmt.Sprintf("%s will have different contents", term.Count(n, "key"))}}
 }
 
 // saveIfUnheld saves B's side before the operator has answered, if nothing holds a new syncer back.
@@ -110,22 +132,24 @@ func (s *saving) count(is func(*forecast.Effect) bool) (n int) {
 	return n
 }
 
-// ask returns the first question about keys that has no answer.
-func (s *saving) ask() error {
+// keyQuestions returns the questions about keys that have no answer.
+func (s *saving) keyQuestions() (open questions) {
 	a, b := s.a.ID, s.b.ID
 	answers := func(flag, delivers string) string {
 		return fmt.Sprintf("add %s %s to keep its content, or %[1]s %[3]s to %s. The loser is saved either way. "+
 			"--export-only keeps all keys of %[2]s as they are", flag, b, a, delivers)
 	}
 	if n := s.count(func(e *forecast.Effect) bool { return e.Flushes && !s.keeps(e) }); n > 0 && s.Flushed == "" {
-		return ask("--flushed", answers("--flushed", "delete the keys"), "%s has deleted %s that %s still has: by a "+
-			"flush, by prefix, or by commands that no log tells", a, term.Count(n, "key"), b)
+		open = append(open, question{"--flushed", answers("--flushed", "delete the keys"), fmt.Sprintf(
+			"%s has deleted %s that %s still has: by a flush, by prefix, or by commands that no log tells",
+			a, term.Count(n, "key"), b)})
 	}
 	if n := s.count(func(e *forecast.Effect) bool { return e.Loses && !s.keeps(e) }); n > 0 && s.Contested == "" {
-		return ask("--contested", answers("--contested", "deliver the writes"), "the link from %s would overwrite, "+
-			"delete or expire what clients have written to %s in %s", a, term.Count(n, "key"), b)
+		open = append(open, question{"--contested", answers("--contested", "deliver the writes"), fmt.Sprintf(
+			"the link from %s would overwrite, delete or expire what clients have written to %s in %s",
+			a, term.Count(n, "key"), b)})
 	}
-	return nil
+	return open
 }
 
 // askAboutLibraries shows the libraries and indexes that the link would change. Only the operator can keep one.
@@ -163,7 +187,7 @@ func (s *saving) prepare(ctx context.Context) error {
 				return fmt.Errorf("namespace %s: %w", d.Name, err)
 			}
 		}
-		if err := s.ask(); err != nil {
+		if err := s.keyQuestions().err(); err != nil {
 			return err
 		}
 	}
@@ -179,7 +203,7 @@ func (s *saving) watch(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := s.ask(); err != nil {
+	if err := s.keyQuestions().err(); err != nil {
 		return err
 	}
 	return s.prepare(ctx)

@@ -11,6 +11,8 @@ type Effect struct {
 	Key []byte
 	// Touches: the stored key changes, visibly or not, or it diverges.
 	Touches bool
+	// Diverges: the link leaves the key different in the two clusters.
+	Diverges bool
 	// Changes: clients see another content or expiry afterwards. Deletes: they see no key.
 	Changes, Deletes bool
 	// Written: clients have written the key.

@@ -117,7 +117,7 @@ func (t *trial) apply(emitted []event.Mutation) {
 func (t *trial) note(m *event.Mutation, o *conflict.Outcome, builds bool) {
 	switch {
 	case o.Action == conflict.Diverge:
-		t.effect.Touches = true
+		t.effect.Touches, t.effect.Diverges = true, true
 	case !builds || !o.Logged() || o.Register == conflict.RegisterExpiry:
 	case m.Op.WritesString():
 		t.effect.Uncombined = fmt.Sprintf("%.64q", m.Value)
