@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bytes"
 	"sync"
 	"sync/atomic"
 
@@ -56,6 +57,9 @@ func (s *spanned) of(srv *Server, ns *Namespace) *Usage {
 // addKeys adds a command's keys to a span. With one partition, a script may use any key without declaring it.
 func (u *Usage) addKeys(to *store.Span, ns *Namespace, spec *command.Spec, args [][]byte, keys *keyList) {
 	scripted := spec.Flags&command.Scripted != 0
+	if spec.Name == "eval" && bytes.HasPrefix(args[1], []byte(command.DeclaredKeysOnly)) {
+		scripted = false
+	}
 	if spec.Scope == command.ScopeNamespace || scripted && ns.Partitions == 1 {
 		to.AddAll()
 		return
