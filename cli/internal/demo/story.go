@@ -227,7 +227,7 @@ func (s *story) backUp(ctx context.Context) error {
 
 func (s *story) undo(ctx context.Context) error {
 	const user = "users:ada"
-	for _, fields := range []string{"email ada@example.com city London", "email null city null", "city Paris"} {
+	for _, fields := range []string{"email ada@example.com city London", "email null", "city Paris"} {
 		if err := s.redis(ctx, s.a, append([]string{"HSET", user}, strings.Fields(fields)...)...); err != nil {
 			return err
 		}

@@ -41,3 +41,21 @@ func Filter(c *cli.Context) (changefeed.Filter, error) {
 	}
 	return f, nil
 }
+
+// ContentFlags returns the options that select changes by what they write, for Content.
+func ContentFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringSliceFlag{Name: "field", Usage: "only changes of fields or members that match one of these " +
+			"`PATTERNS`, as in --key; may be repeated"},
+		&cli.StringSliceFlag{Name: "value", KeepSpace: true, Usage: "only writes of a value, item or score that " +
+			"matches this `PATTERN`, in the syntax of KEYS; may be repeated"},
+	}
+}
+
+// Content returns the patterns of those options. A value may be empty, and may have commas.
+func Content(c *cli.Context) (fields, values []string, err error) {
+	if fields = List(c.StringSlice("field"), true); c.IsSet("field") && len(fields) == 0 {
+		err = failure.Misuse(fmt.Errorf("%s: --field: names nothing", c.Command.Name))
+	}
+	return fields, c.StringSlice("value"), err
+}

@@ -7,3 +7,6 @@ const (
 	LocalNode    = "127.0.0.1:12382" // gRPC
 	LocalDriver  = "127.0.0.1:18001"
 )
+
+// NodesEnv is the environment variable that stands for --nodes.
+const NodesEnv = "ZANKV_NODES"

@@ -3,17 +3,12 @@ package undotest
 import (
 	"bytes"
 	"context"
-	"io"
 	"net"
 	"os"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/zankv/zankv/cdc/base/direct"
-	"github.com/zankv/zankv/cli/internal/program"
-	"github.com/zankv/zankv/cli/test/virtual"
 )
 
 func TestEditedPlanAndLaterWrite(t *testing.T) {
@@ -27,6 +22,23 @@ func TestEditedPlanAndLaterWrite(t *testing.T) {
 		s.do("set b later")
 		s.apply(6, `"b": it was changed since`)
 		s.want("mget a b c n", "[50 later 1 1]")
+	})
+}
+
+// The lines are as 1.3.0 writes them.
+func TestReleasedPlan(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		s.do("hset h a bad b 2; mset new bad s bad")
+		s.must(os.WriteFile("undo.txt", []byte(`zankv-plan 1
+namespace "default"
+A "dc-a" "127.0.0.1:12382"
+B "" ""
+put "h" if=161a72d9fc17125df33951247fdb61f6 at=0 dump=BAIBYQExAWIBMgkAWC8+cyUOu2Q=
+put "new" if=0d260157663be86ee830bf15ed6ecaea at=0  # now: string "bad"; future: absent
+put "s" if=0d260157663be86ee830bf15ed6ecaea at=0 dump=AANvbGQJAA/Mwza1matp  # now: string "bad"; future: string "old"
+`), 0o600))
+		s.apply(0)
+		s.want("hgetall h; mget new s", "[a 1 b 2] [<nil> old]")
 	})
 }
 
@@ -63,7 +75,7 @@ func TestWriteWhilePlanning(t *testing.T) {
 	withSite(t, 1, func(s *site) {
 		s.do("hset k a 1")
 		window := s.window("hset k a bad")
-		s.onRequest("DUMP", func() error { return s.send(0, "hset k b later").Err() })
+		s.onRequest("DUMP", func() error { return s.send(0, "hset k a later").Err() })
 		s.undo(6, window, "changed while the plan was made")
 	})
 }
@@ -72,13 +84,14 @@ func TestApplyResumes(t *testing.T) {
 	withSite(t, 1, func(s *site) {
 		s.do(many("k", 1500, "old"))
 		s.undo(0, s.window(many("k", 1500, "bad")))
+		s.do("set k:1 later")
 		s.onRequest("RESTORE\r\n$5\r\nk:9", func() error { return net.ErrClosed })
 		s.apply(1)
 		s.want("mget k:0 k:999", "[old bad]")
 		s.dial = s.office.Dial
-		s.apply(0, " 0 left alone")
+		s.apply(6, "1499 keys written", " 1 left alone")
 		s.want("mget k:0 k:999", "[old old]")
-		s.run(0, "zankv-repair apply --no-confirm undo.txt.undo", "1500 keys written")
+		s.run(0, "zankv-repair apply --no-confirm undo.txt.undo", "1499 keys written")
 	})
 }
 
@@ -107,19 +120,8 @@ func (w watched) Write(p []byte) (int, error) {
 
 func TestStandbyAndFeed(t *testing.T) {
 	withSite(t, 2, func(s *site) {
-		standby := &virtual.Cluster{ID: "dc-b", Host: s.network.Host(), Partitions: 1}
-		s.network.Delay(s.cluster.Host, standby.Host, 50*time.Millisecond)
-		s.network.Delay(s.office, standby.Host, 50*time.Millisecond)
-		standby.Start(s.T)
-		s.run(0, "zankv-repair close --nodes "+standby.GRPC)
-		var syncer sync.WaitGroup
-		defer syncer.Wait()
-		ctx, stop := context.WithCancel(direct.WithNetwork(s.Context(), s.dial))
-		defer stop()
-		syncer.Go(func() {
-			program.Run(ctx, tools["zankv-cdc"](nil, io.Discard, io.Discard),
-				[]string{"zankv-cdc", "sync", "--source", s.cluster.GRPC, "--target", standby.GRPC})
-		})
+		standby := s.standby()
+		defer s.link(standby)()
 		s.do("wait; hset h a 1; rpush l x y")
 		window := s.window("flushdb; set new bad")
 		s.do("hset h b 2; wait")
@@ -128,7 +130,7 @@ func TestStandbyAndFeed(t *testing.T) {
 		s.apply(3, "closed to clients")
 		s.undo(0, window)
 		s.apply(0)
-		s.run(0, "zankv-cdc tail --format text --key h", `a = "1", b = "2"`, "by restore")
+		s.run(0, "zankv-cdc tail --format text --from 10s --key h", `a = "1"`, "by hset")
 		s.do("wait")
 		s.run(0, "zankv-repair diff --a "+s.cluster.GRPC+" --b "+standby.GRPC)
 		s.clients[0] = standby.Client(0)

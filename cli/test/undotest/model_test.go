@@ -23,9 +23,9 @@ var writes = map[string][]string{
 	"json":   {`json.set K $ {"n":N}`, "+json.numincrby K $.n N"},
 	"list":   {"+rpush K N N", "+lpush K N", "+lpop K", "+lset K 0 N", "+ltrim K 1 -1"},
 	"stream": {"+xadd K * f N", "+xtrim K maxlen 1", "+xgroup create K gN 0"},
-	"hash":   {"hset K E N E N", "hmset K E N", "hdel K E", "+hincrby K n N", "hsetex K pxat T fields 1 E N"},
+	"hash":   {"hset K E N E N", "hmset K E N", "hdel K E", "+hincrby K n N", "+hsetex K pxat T fields 1 E N"},
 	"set":    {"sadd K E E", "sadd K E", "srem K E"},
-	"zset":   {"zadd K N E N E", "zrem K E", "+zincrby K N E"},
+	"zset":   {"+zadd K N E N E", "zrem K E", "+zincrby K N E"},
 }
 
 var anyType = []string{"=del K", "=unlink K", "pexpireat K T", "persist K"}
@@ -206,7 +206,8 @@ func (m *model) check(options string, truncated bool) {
 	if code != 0 && code != 6 {
 		m.Fatal(out)
 	}
-	text, left := m.file("undo.txt"), map[*modelKey]bool{}
+	unsure := regexp.MustCompile(`(?m)^leave .*# unsure: .*`) // TestPairs checks those
+	text, left := unsure.ReplaceAllString(m.file("undo.txt"), ""), map[*modelKey]bool{}
 	for _, k := range m.keys {
 		line := regexp.MustCompile(`(?m)^\w+ "` + k.name + `".*`).FindString(text)
 		unknown := strings.Contains(line, "isn't in the log") || line == "" && k.database == 1 && !k.now.exists() &&
@@ -218,7 +219,7 @@ func (m *model) check(options string, truncated bool) {
 			m.Fatalf("got %q, but built on damage are %v after\n%s", line, k.built, strings.Join(m.story[k], "\n"))
 		}
 	}
-	if (code == 6) != (len(left) > 0) || !strings.Contains(text, "\nput ") {
+	if (code == 6) != (len(left) > 0 || unsure.MatchString(m.file("undo.txt"))) || !strings.Contains(text, "\nput ") {
 		m.Fatalf("exit code %d, and %d keys are left:\n%s", code, len(left), out)
 	}
 	unchanged := func(k *modelKey) registers { return k.now }

@@ -19,10 +19,10 @@ var rules = []rule{
 	{"set K 7", "expire K 5", "incr K", "get K", "1", "incr built on"},
 	{"set K 7", "expire K 5000", "incr K", "get K; ttl K", "8 -1", ""},
 	{"set K 1", "expire K 5000", "set K 2 keepttl", "get K", "2", "set built on"},
-	{"set K 1", "expire K 5000", "set K 2 keepttl; persist K", "get K", "2", ""},
+	{"set K 1", "expire K 5000", "set K 2 keepttl; persist K", "get K", "2", "unsure"},
 	{"hset K a 1 b 2", "hexpire K 5 fields 1 a", "", "hgetall K", "[a 1 b 2]", ""},
 	{"hset K a 1", "hset K a 2", "hexpireat K " + far + " fields 1 a", "hget K a; hexpiretime K fields 1 a",
-		"1 [" + far + "]", ""},
+		"1 [" + far + "]", "unsure"},
 	{"set K 1 ex 15", "del K", "", "exists K", "0", ""},
 	{"set K 1 ex 15", "persist K", "", "exists K", "0", ""},
 	{"hset K a 1; expire K 15", "hset K a 2", "hset K b 3", "hgetall K; ttl K", "[b 3] -1", ""},
@@ -31,7 +31,7 @@ var rules = []rule{
 	{"set K 1", "set K bad", "rename K K2", "mget K K2", "[<nil> bad]", "rename moved"},
 	{"", "sadd K bad", "smove K K2 bad", "smembers K2", "[bad]", "smove moved"},
 	{"zadd K 5 a 6 b", "zadd K 0 a", "zremrangebyscore K 0 1", "zrange K 0 -1", "[b]", "zremrangebyscore built on"},
-	{"sadd K a b", "srem K a", "spop K 5", "smembers K", "[a]", ""},
+	{"sadd K a b", "srem K a", "spop K 5", "smembers K", "[]", "spop built on"},
 	{"set K 1", "del K", "hset K a 1", "type K", "hash", "hset built on"},
 	{"pfadd K a", "pfadd K b", "", "pfcount K", "1", ""},
 	{"xadd K 1-1 f v; xgroup create K g 0; xreadgroup group g c streams K >", "xack K g 1-1", "", "xpending K g",
@@ -42,7 +42,7 @@ var rules = []rule{
 // truncatedRules have their first writes in no log.
 var truncatedRules = []rule{
 	{"set K 1", "set K 2", "", "get K", "2", "isn't in the log"},
-	{"set K 1", "set K 2", "set K 3", "get K", "3", ""},
+	{"set K 1", "set K 2", "set K 3", "get K", "3", "unsure"},
 	{"set K 1", "expire K 5", "", "get K", "1", ""},
 	{"", "set K 1", "", "exists K", "0", ""},
 	{"rpush K a", "expire K 5000", "rpush K b", "lrange K 0 -1; ttl K", "[a b] -1", ""},
@@ -90,7 +90,7 @@ func (s *site) playRules(source string, all []rule) {
 	}
 }
 
-// apply writes whole keys. That must not hide the damage that its plan didn't select.
+// The writes of apply must not hide the damage that its plan didn't select.
 func TestSecondUndo(t *testing.T) {
 	withSite(t, 1, func(s *site) {
 		s.do("hset k a 1 b 2")
@@ -98,7 +98,9 @@ func TestSecondUndo(t *testing.T) {
 		s.undo(0, window+" --op hdel")
 		s.apply(0)
 		s.undo(0, window+" --op hdel", "repairs 0 keys")
-		s.undo(6, window, "a later restore built on the damage")
+		s.undo(0, window)
+		s.apply(0)
+		s.want("hgetall k", "[a 1 b 2]")
 	})
 }
 
@@ -111,8 +113,8 @@ func TestRanges(t *testing.T) {
 		window := s.window("delprefix a:; set a:2 bad; flushdb")
 		s.do(many("b:1", 1100, "x") + "; delprefix b:1; set a:3 later")
 		s.undo(6, window, "lacks up to 2200 keys")
-		s.undo(0, window+" --backup backup --op range --command DELPREFIX --key a:9", "repairs 0 keys")
-		s.undo(0, window+" --backup backup --table a,b")
+		s.undo(6, window+" --backup backup --op range --command DELPREFIX --key a:9", "repairs 0 keys")
+		s.undo(6, window+" --backup backup --table a,b", `unsure "a:3"`)
 		s.apply(0)
 		s.want("mget a:0 a:1 a:2 a:3 b:0 b:1 c:1; dbsize", "[1 new 1 later 2 <nil> <nil>] 1989")
 	})

@@ -2,6 +2,7 @@ package undotest
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -144,11 +146,33 @@ func (s *site) client(database int) *redis.Client {
 }
 
 func (s *site) send(database int, command string) *redis.Cmd {
-	var args []any
+	return s.client(database).Do(s.Context(), words(command)...)
+}
+
+func words(command string) (all []any) {
 	for word := range strings.FieldsSeq(command) {
-		args = append(args, word)
+		all = append(all, word)
 	}
-	return s.client(database).Do(s.Context(), args...)
+	return all
+}
+
+// standby starts a distant cluster that is closed to clients.
+func (s *site) standby() *virtual.Cluster {
+	standby := &virtual.Cluster{ID: "dc-b", Host: s.network.Host(), Partitions: 1, Logger: s.cluster.Logger}
+	s.network.Delay(s.cluster.Host, standby.Host, 50*time.Millisecond)
+	s.network.Delay(s.office, standby.Host, 50*time.Millisecond)
+	standby.Start(s.T)
+	s.run(0, "zankv-repair close --nodes "+standby.GRPC)
+	return standby
+}
+
+// link runs a syncer.
+func (s *site) link(to *virtual.Cluster) (stop func()) {
+	var syncer sync.WaitGroup
+	ctx, cancel := context.WithCancel(direct.WithNetwork(s.Context(), s.dial))
+	line := []string{"zankv-cdc", "sync", "--source", s.cluster.GRPC, "--target", to.GRPC}
+	syncer.Go(func() { program.Run(ctx, tools["zankv-cdc"](nil, io.Discard, io.Discard), line) })
+	return func() { cancel(); syncer.Wait() }
 }
 
 // do sends commands that semicolons separate, and returns their replies. "wait" lets 20 seconds pass.

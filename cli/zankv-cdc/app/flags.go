@@ -13,7 +13,7 @@ import (
 )
 
 func nodesFlag() cli.Flag {
-	return &cli.StringFlag{Name: "nodes", Value: program.LocalNode, EnvVars: []string{"ZANKV_NODES"},
+	return &cli.StringFlag{Name: "nodes", Value: program.LocalNode, EnvVars: []string{program.NodesEnv},
 		Usage: "`HOST:GRPC[,…]` of one or more nodes; the others are discovered"}
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -77,7 +78,7 @@ func tailCommand() *cli.Command {
 		&cli.Uint64Flag{Name: "count", Aliases: []string{"n"},
 			Usage: "stop after `N` events that pass the filter; 0: no limit"},
 	}
-	flags = append(flags, program.FilterFlags()...)
+	flags = slices.Concat(flags, program.FilterFlags(), program.ContentFlags())
 	flags = append(flags,
 		plainKeysFlag(),
 		&cli.BoolFlag{Name: "no-digests", Usage: "don't print digests of filtered changes"},
@@ -163,7 +164,11 @@ func tailFormat(c *cli.Context, p *tail.Finder, matches *tail.Matches) (func() t
 	if err != nil {
 		return nil, err
 	}
-	format, err := tail.NewFormat(tail.Options{Format: c.String("format"), Filter: f, Digests: keep,
+	var content tail.ContentFilter
+	if content.Fields, content.Values, err = program.Content(c); err != nil {
+		return nil, err
+	}
+	format, err := tail.NewFormat(tail.Options{Format: c.String("format"), Filter: f, Content: content, Digests: keep,
 		Prefixed: len(p.Numbers) != 1, Namespace: p.Namespace, PlainKeys: c.Bool("plain-keys"), Matches: matches})
 	if err != nil {
 		return nil, failure.Misuse(fmt.Errorf("tail: %w", err))

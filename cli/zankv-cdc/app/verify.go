@@ -19,6 +19,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
@@ -172,7 +173,7 @@ func verifySource(c *cli.Context) (string, error) {
 // fromEnvironment reports whether --nodes comes from the environment and --partition isn't set.
 // Then they don't contradict a SOURCE.
 func fromEnvironment(c *cli.Context) bool {
-	return !c.IsSet("partition") && c.String("nodes") == os.Getenv("ZANKV_NODES")
+	return !c.IsSet("partition") && c.String("nodes") == os.Getenv(program.NodesEnv)
 }
 
 // liveSource returns the zankv:// address of the live partitions in the options.

@@ -13,7 +13,8 @@ import (
 )
 
 const appDescription = `Name a cluster by the gRPC addresses HOST:GRPC[,…] of one or more of its nodes (the port is
-12382 by default). The leaders and the HTTP and Redis addresses are discovered from them.
+12382 by default). The leaders and the HTTP and Redis addresses are discovered from them. A command on one cluster
+takes them from the environment variable ZANKV_NODES, unless you give --nodes.
 
 ` + program.LoginsHelp + `
 

@@ -15,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cdc/client/libraries"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -56,7 +57,7 @@ Examples:
 				Usage: "cluster that gets the writes: `A|B`"},
 			&cli.StringFlag{Name: "undo", DefaultText: "the plan's name plus .undo",
 				Usage: "save the overwritten content in `FILE`"},
-			&cli.BoolFlag{Name: "dry-run", Usage: "only show what would be done"},
+			&cli.BoolFlag{Name: "dry-run", Usage: "only show what would be done, and which keys would be left"},
 			&cli.BoolFlag{Name: "print", Usage: "only print the list and stream entries that the keys lack"},
 			&cli.BoolFlag{Name: "no-confirm", Usage: "don't ask for confirmation"},
 			passwordFlag(),
@@ -93,7 +94,7 @@ func runApply(c *cli.Context) error {
 			head.B.Cluster, counts[plan.Put], counts[plan.Leave], []plan.Party{head.A, head.B}[a.through].Cluster)
 	}
 	if c.Bool("dry-run") {
-		err = showPlan(c, a.plan)
+		err = a.dryRun(further)
 	} else if err = program.Confirm(c, "Carry it out?"); err == nil {
 		err = a.carryOut(further)
 	}
@@ -127,13 +128,10 @@ func (a *applying) carryOut(further []int) error {
 		return err
 	}
 	defer undo.Close()
-	ended, left := "run diff again to see what differs", leftAdvice
-	if a.plan.Head.B.Cluster == "" {
-		ended = "make a new plan for the keys that were left"
-		left = ended
-	}
 	if undo.Ended {
-		return failure.New(failure.Conflict, ended, "the plan was already applied; %s undoes it", path)
+		_, _ = a.plan.Next() // for the command before the first entry
+		return failure.New(failure.Conflict, a.planAgain("run diff again to see what differs"),
+			"the plan was already applied; %s undoes it", path)
 	}
 	o := apply.Options{
 		Next: a.plan.Next, Databases: map[int]apply.Sides{0: a.sides}, Through: a.through, Undo: undo,
@@ -157,9 +155,22 @@ func (a *applying) carryOut(further []int) error {
 			term.Count(r.Written, "key"), r.Equal, r.Left, applyLine(c, path))
 	}
 	if err == nil && r.Left > 0 {
-		err = failure.New(failure.Conflict, left, "%s left", term.Count(r.Left, "key"))
+		err = failure.New(failure.Conflict, a.planAgain(leftAdvice), "%s left; %s names them",
+			term.Count(r.Left, "key"), path)
 	}
 	return err
+}
+
+// planAgain returns the advice for keys that were left.
+func (a *applying) planAgain(forDiff string) string {
+	const advice = "make a new plan for the keys that were left"
+	switch again := a.plan.Again(); {
+	case a.plan.Head.B.Cluster != "":
+		return forDiff
+	case again != "":
+		return advice + ": " + term.Plain(again) + " --plan " + shell.Word(a.path+".next")
+	}
+	return advice
 }
 
 func (a *applying) showLeft(group []*apply.Outcome) (err error) {
@@ -336,19 +347,4 @@ func through(c *cli.Context, sides [2]*contents.Live) (int, error) {
 		return 0, misused(c, "through", fmt.Errorf("%q is neither A nor B", c.String("through")))
 	}
 	return apply.Open(c.Context, sides)
-}
-
-func showPlan(c *cli.Context, r *plan.Reader) error {
-	for {
-		e, err := r.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		if _, err := fmt.Fprintf(c.App.Writer, "%s %s\n", e.Choice, e.Name()); err != nil {
-			return err
-		}
-	}
 }

@@ -35,7 +35,14 @@ func nodesFlag(name, usage string) cli.Flag { return &cli.StringFlag{Name: name,
 
 // clusterFlag returns --nodes, the cluster that a command works on.
 func clusterFlag(value, of string) cli.Flag {
-	return &cli.StringFlag{Name: "nodes", Aliases: []string{"cluster"}, Value: value, Usage: "`HOST:GRPC[,…]` of " + of}
+	f := namedClusterFlag(of)
+	f.Value, f.EnvVars = value, []string{program.NodesEnv}
+	return f
+}
+
+// namedClusterFlag is clusterFlag for a command on two clusters, where the environment may mean the other one.
+func namedClusterFlag(of string) *cli.StringFlag {
+	return &cli.StringFlag{Name: "nodes", Aliases: []string{"cluster"}, Usage: "`HOST:GRPC[,…]` of " + of}
 }
 
 func kafkaFlag() cli.Flag {

@@ -52,7 +52,7 @@ Exit codes:
    4  the survivor never received anything from that cluster or its sources
    5  a cluster didn't answer, the file lacks a database, or --replay couldn't check a list`,
 		Flags: []cli.Flag{
-			clusterFlag("", "the cluster that was lost and is back, or of one that it fed"),
+			namedClusterFlag("the cluster that was lost and is back, or of one that it fed"),
 			&cli.StringFlag{Name: "file", Usage: "`FILE` that export wrote, instead of --nodes"},
 			nodesFlag("survivor", "`HOST:GRPC[,…]` of the cluster that served in the meantime"),
 			&cli.StringFlag{Name: "namespace", Value: "default", Usage: "`NAME` of the namespace, with its databases"},

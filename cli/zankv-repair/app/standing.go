@@ -58,7 +58,8 @@ Exit codes:
       shown`,
 		Flags: []cli.Flag{
 			&cli.StringSliceFlag{Name: "clusters", Aliases: []string{"nodes"}, Value: cli.NewStringSlice(program.LocalNode),
-				Usage: "`HOST:GRPC,…` of at least one node of each cluster"},
+				EnvVars: []string{program.NodesEnv},
+				Usage:   "`HOST:GRPC,…` of at least one node of each cluster"},
 			&cli.StringFlag{Name: "namespace", Usage: "show only the namespace `NAME`, with its databases"},
 			&cli.BoolFlag{Name: "watch", Usage: "refresh every 2 seconds"},
 			kafkaFlag(), jsonFlag(), timeoutFlag(0),

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
@@ -24,15 +25,17 @@ const undoDescription = `Writes a plan that takes back the changes in a window t
 other writes. It changes nothing in the cluster: read the plan, edit it if you like, and give it to apply.
 
 Strings, fields, members, scores and expiries get their earlier values, unless a client has written them since. If a
-later write built on the damage, as INCR and RPUSH do, the plan leaves the key and shows both sides.
+later write built on the damage, as INCR and SETNX do, the plan leaves the key and shows both sides. Any other later
+write of a damaged value stays, but its key counts as unsure, and the plan offers the earlier value.
 
 The earlier values come from the last backup before the window, its archive, and the log. Without --backup, the plan
 leaves the keys whose earlier value isn't in the log.
 
-The exit code is 0 if the plan takes back all selected changes, and 6 if it leaves some.
+The exit code is 0 if the plan takes back all selected changes, and 6 if it leaves keys or is unsure of some.
 
 Examples:
    zankv-repair undo --from 45m --until 30m --table users --backup /backup --plan undo.txt
+   zankv-repair undo --from 45m --table users --field email --value null --plan undo.txt
    zankv-repair undo --from 0=2-1041,1=2-99 --command flushdb --backup /backup --plan undo.txt
    zankv-repair apply undo.txt`
 
@@ -58,7 +61,7 @@ func undoCommand() *cli.Command {
 				Usage: "only these partitions: `NUMBERS`, separated by commas"},
 			&cli.StringSliceFlag{Name: "command",
 				Usage: "only changes by these commands: `NAMES`, separated by commas; may be repeated"},
-		}, program.FilterFlags(), []cli.Flag{passwordFlag(), jsonFlag(), timeoutFlag(0)}),
+		}, program.FilterFlags(), program.ContentFlags(), []cli.Flag{passwordFlag(), jsonFlag(), timeoutFlag(0)}),
 		Action: runUndo,
 	}
 }
@@ -100,6 +103,12 @@ func runUndo(c *cli.Context) error {
 	case s.Total.Leave > 0:
 		return failure.New(failure.Conflict, "read its leave lines, and apply it to repair the other keys",
 			"the plan leaves %s", term.Count(s.Total.Leave, "damaged key"))
+	case s.Seen.FullSync != 0:
+		return failure.New(failure.Conflict, "plan in the cluster that took the writes, or compare with its backup",
+			"the plan may lack keys: %s", fullSyncGap(s))
+	case s.Total.Unsure > 0:
+		return failure.New(failure.Conflict, "check the plan's lines with the word unsure, and apply it",
+			"later writes of %s may have depended on the damage", term.Count(s.Total.Unsure, "key"))
 	}
 	return nil
 }
@@ -124,15 +133,46 @@ func undoOptions(c *cli.Context) (o *undo.Options, err error) {
 	if o.Partitions, err = tail.ParseNumbers(c.String("partition")); err != nil {
 		return nil, misused(c, "partition", err)
 	}
-	errs := [6]error{program.NoArguments(c)}
+	errs := [7]error{program.NoArguments(c)}
 	o.From, errs[1] = windowEnd(c, "from", program.Start, checkWindowStart)
 	o.Until, errs[2] = windowEnd(c, "until", program.Moment, tail.CheckUntil)
 	o.Databases, errs[3] = program.Databases(c)
 	o.Filter, errs[4] = program.Filter(c)
 	o.Commands, errs[5] = writeCommands(c)
+	o.Content.Fields, o.Content.Values, errs[6] = program.Content(c)
+	o.Again = func(last int64) string { return undoAgain(c, last) }
 	return o, cmp.Or(errs[:]...)
 }
 
+// undoUntil returns the end of the window. Without --until, that is just after the last selected change, so that a
+// repeated command doesn't select later ones. It is "" if there is none.
+func undoUntil(c *cli.Context, last int64) string {
+	if until := c.String("until"); until != "" || last == 0 {
+		return until
+	}
+	return undo.Instant(last + 1)
+}
+
+// undoAgain returns the command that selects the same changes, without --plan.
+func undoAgain(c *cli.Context, last int64) string {
+	words := []string{"zankv-repair", "undo", "--from", c.String("from")}
+	if until := undoUntil(c, last); until != "" {
+		words = append(words, "--until", until)
+	}
+	for _, flag := range strings.Fields("table key op origin command field value") {
+		for _, value := range c.StringSlice(flag) {
+			words = append(words, "--"+flag, value)
+		}
+	}
+	for _, flag := range strings.Fields("nodes namespace database partition backup archive") {
+		if c.IsSet(flag) {
+			words = append(words, "--"+flag, c.String(flag))
+		}
+	}
+	return shell.Command(words...)
+}
+
+// windowEnd also replaces the ages in the option by times.
 func windowEnd(c *cli.Context, flag string, parse program.TimeParser, check func(string) error,
 ) (places tail.DatabasePlaces, err error) {
 	text, err := program.Place(c.String(flag), time.Now(), parse)
@@ -142,7 +182,7 @@ func windowEnd(c *cli.Context, flag string, parse program.TimeParser, check func
 	if err != nil {
 		return places, misused(c, flag, err)
 	}
-	return places, nil
+	return places, c.Set(flag, text)
 }
 
 func checkWindowStart(place string) error {

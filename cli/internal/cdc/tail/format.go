@@ -28,9 +28,10 @@ type Format interface {
 type Options struct {
 	// Format is json, text or debezium.
 	Format string
-	// Filter selects the mutations to print. With Digests, json and debezium print the digests of
-	// the others.
+	// Filter and Content select the mutations to print. With Digests, json and debezium print the
+	// digests of the others.
 	Filter  changefeed.Filter
+	Content ContentFilter
 	Digests bool
 	// Prefixed puts the partition's number before each line of text.
 	Prefixed bool
@@ -65,10 +66,10 @@ func NewFormat(o Options) (func() Format, error) {
 		return nil, err
 	}
 	matches := cmp.Or(o.Matches, new(Matches))
-	matches.watch(o.Filter)
+	matches.watch(o.Filter, o.Content)
 	return func() Format {
 		f := &lines{line: appenders[o.Format], filter: o.Filter, digests: o.Digests, debezium: o.Format == "debezium"}
-		f.matches = matches
+		f.matches, f.content = matches, o.Content
 		if o.Format == "json" {
 			f.json.PlainKeys = o.PlainKeys
 			f.line = func(dst []byte, _ *event.Stamp, _ *event.Event, i int, names event.Names) []byte {
@@ -86,6 +87,7 @@ func NewFormat(o Options) (func() Format, error) {
 type lines struct {
 	line     func(dst []byte, st *event.Stamp, ev *event.Event, i int, names event.Names) []byte
 	filter   changefeed.Filter
+	content  ContentFilter
 	digests  bool
 	debezium bool
 	matches  *Matches
@@ -97,7 +99,7 @@ type lines struct {
 }
 
 func (l *lines) Passes(st *event.Stamp, m *event.Mutation, names event.Names) (bool, error) {
-	if l.filter.IsZero() {
+	if l.filter.IsZero() && l.content.IsZero() {
 		return true, nil
 	}
 	if l.matcher == nil {
@@ -107,7 +109,7 @@ func (l *lines) Passes(st *event.Stamp, m *event.Mutation, names event.Names) (b
 		}
 		l.matcher = matcher
 	}
-	passes := l.matcher.Match(m, names)
+	passes := l.matcher.Match(m, names) && l.content.Match(m)
 	if passes {
 		l.matches.note(m, names)
 	}

@@ -19,7 +19,7 @@ type selector struct {
 }
 
 // watch adds the selectors of a valid filter.
-func (m *Matches) watch(f changefeed.Filter) {
+func (m *Matches) watch(f changefeed.Filter, content ContentFilter) {
 	add := func(name string, part changefeed.Filter) {
 		matcher, _ := message.Compile(part, "") // only ops and origins can be invalid
 		m.selectors = append(m.selectors, &selector{name: name, matcher: matcher})
@@ -32,6 +32,9 @@ func (m *Matches) watch(f changefeed.Filter) {
 	}
 	if len(m.selectors) == 0 && !f.IsZero() {
 		add("--op or --origin", changefeed.Filter{})
+	}
+	if !content.IsZero() {
+		add("--field or --value", changefeed.Filter{})
 	}
 }
 

@@ -3,7 +3,8 @@
 // Model. All writes go into one cluster, as the commands of a client, and the syncer carries them to the other
 // one. So a key has one version in both. Each write is a script, which the partition's leader runs atomically.
 // To *keep* a key, it restores the key's own dump, which needs no condition. Any other change runs only if the
-// key still has the content that was read. Write is the only code of zankv-repair that writes keys.
+// key still has the content that was read, or for a patch the registers that it changes. Write is the only code of
+// zankv-repair that writes keys.
 //
 // Invariants:
 //
@@ -66,7 +67,7 @@ type Outcome struct {
 	written bool
 }
 
-// Result counts the keys of a plan.
+// Result counts the keys of a plan, in all its runs.
 type Result struct {
 	Written, Equal, Left uint64
 }
@@ -86,6 +87,9 @@ type run struct {
 // Run carries out the rest of a plan.
 func Run(ctx context.Context, o Options) (*Result, error) {
 	r := &run{Options: o, busy: map[string]bool{}}
+	if o.Undo != nil {
+		r.result = o.Undo.earlier
+	}
 	for {
 		group, err := r.next()
 		if err != nil && !errors.Is(err, io.EOF) {
@@ -151,7 +155,8 @@ func (r *run) next() (group []*Outcome, err error) {
 			r.ahead = e
 			break
 		}
-		group, size, named[string(e.Key)] = append(group, &Outcome{Entry: e}), size+len(e.Key)+len(e.Dump), true
+		group, named[string(e.Key)] = append(group, &Outcome{Entry: e}), true
+		size += len(e.Key) + len(e.Dump) + e.Patch.Size()
 	}
 	return group, nil
 }
@@ -182,7 +187,7 @@ func (r *run) carryOut(ctx context.Context, group []*Outcome) (err error) {
 		switch {
 		case o.Left != "":
 			r.result.Left++
-		case o.Equal:
+		case o.Equal && !r.Undo.has(o.Entry.Key): // otherwise an interrupted run has written it
 			r.result.Equal++
 		default:
 			r.result.Written++
@@ -191,7 +196,7 @@ func (r *run) carryOut(ctx context.Context, group []*Outcome) (err error) {
 	if err := r.Report(group); err != nil {
 		return err
 	}
-	return r.Undo.through(group[len(group)-1].Entry.Line)
+	return r.Undo.through(group, r.result)
 }
 
 // unequal returns the lines whose keys aren't known to be equal, and those that don't depend on that.

@@ -99,6 +99,17 @@ func (r *run) keep(o *Outcome, now *sight) *Change {
 
 // put carries out a line that has its content.
 func put(o *Outcome, old Content) *Change {
+	if p := o.Entry.Patch; p != nil {
+		switch shown := old.shows(p); {
+		case shown[plan.After]:
+			o.Equal = true
+		case shown[plan.Before]:
+			return patchChange(o.Entry.Key, p)
+		default:
+			o.Left = ErrChanged.Error()
+		}
+		return nil
+	}
 	wanted := Content{Dump: o.Entry.Dump, ExpireAt: o.Entry.ExpireAt}
 	switch sum := old.Sum(); {
 	case sum == wanted.Sum():

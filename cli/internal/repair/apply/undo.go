@@ -24,7 +24,7 @@ import (
 // in comments which of its lines are done:
 //
 //	#plan SHA256
-//	#done LINE
+//	#done LINE WRITTEN EQUAL LEFT
 //	#end
 //
 // A line whose write didn't happen becomes a comment. A nil Undo saves nothing.
@@ -40,6 +40,8 @@ type Undo struct {
 	size int64
 	plan string // the digest of the plan file, or ""
 	done int    // the last line of that plan that is done
+	// earlier counts the keys of that plan which earlier runs have done.
+	earlier Result
 	// recent has the latest line of each key since the last done line, by plan.Entry.Name.
 	recent map[string]saved
 	lines  int // the number of put lines
@@ -51,6 +53,8 @@ type saved struct{ after, lost string }
 // unknownSum stands in a put line for the digest of a content that isn't written yet. It is as long as
 // any digest, so that one can take its place.
 const unknownSum = "????????????????????????????????"
+
+const doneLine = "#done %d %d %d %d"
 
 var undoNotes = []string{
 	"This undoes a plan: zankv-repair apply gives each key the content that was replaced.",
@@ -150,7 +154,8 @@ func (u *Undo) load(path string) error {
 }
 
 func (u *Undo) line(line string) error {
-	if _, err := fmt.Sscanf(line, "#done %d", &u.done); err == nil {
+	n := &u.earlier // 1.3.0 and earlier releases note no counts
+	if found, _ := fmt.Sscanf(line, doneLine, &u.done, &n.Written, &n.Equal, &n.Left); found > 0 {
 		clear(u.recent)
 	}
 	u.Ended = u.Ended || line == "#end"
@@ -180,7 +185,10 @@ func (u *Undo) entry(c *Change) *plan.Entry {
 		Choice: plan.Put, Key: c.Key, Database: u.Database, Sum: unknownSum, ExpireAt: c.Lost.ExpireAt,
 		Dump: c.Lost.Dump,
 	}
-	if c.whole != nil {
+	if c.patch != nil {
+		e.Patch = c.patch.Reversed()
+		e.Sum = e.Patch.Sum()
+	} else if c.whole != nil {
 		e.Sum = c.whole.Sum()
 	}
 	return e
@@ -285,14 +293,19 @@ func (u *Undo) wrote(key []byte, c *Content) bool {
 // covers reports whether a line of the plan is done.
 func (u *Undo) covers(line int) bool { return u != nil && u.plan != "" && line <= u.done }
 
-// through records that the plan is done up to a line.
-func (u *Undo) through(line int) error {
+// through records that the plan is done up to the end of a group, and which of its keys were left.
+func (u *Undo) through(group []*Outcome, n Result) error {
 	if u == nil || u.plan == "" {
 		return nil
 	}
-	u.done = line
+	var text []byte
+	for _, o := range group {
+		if u.done = o.Entry.Line; o.Left != "" {
+			text = fmt.Appendf(text, "# left alone: line %d, %s: %q\n", u.done, o.Entry.Name(), o.Left)
+		}
+	}
 	clear(u.recent)
-	return u.write(fmt.Appendf(nil, "#done %d\n", line))
+	return u.write(fmt.Appendf(text, doneLine+"\n", u.done, n.Written, n.Equal, n.Left))
 }
 
 // end records that the plan is done.

@@ -12,6 +12,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/plan"
+	"github.com/zankv/zankv/cluster/command"
 )
 
 // Change is one atomic write of a key.
@@ -30,7 +32,10 @@ type Change struct {
 
 	whole *Content // the key's content afterwards; nil if the commands write only a part of the key
 	keeps bool     // see Content.Keep; the commands are only shown
-	line  int64    // the offset of its line in the undo file, or 0
+	// A change with a patch has guards in place of Old. The undo file gets the reversed patch.
+	patch  *plan.Patch
+	guards []guard
+	line   int64 // the offset of its line in the undo file, or 0
 }
 
 // ErrChanged means that a client wrote the key after it was read.
@@ -38,14 +43,14 @@ var ErrChanged = errors.New("it was changed since")
 
 // keepScript has no condition, so writers can't defeat it. ARGV[1] is the expiry that was read. It is preferred,
 // because Lua's numbers round a very distant one.
-const keepScript = `local k = KEYS[1]
+const keepScript = command.DeclaredKeysOnly + `local k = KEYS[1]
 local dump, at = redis.call('DUMP', k), math.max(redis.call('PEXPIRETIME', k), 0)
 if not dump then redis.call('SET', k, '') return {redis.call('DEL', k)} end
 return {redis.call('RESTORE', k, at == tonumber(ARGV[1]) and ARGV[1] or at, dump, 'REPLACE', 'ABSTTL')}`
 
 // changeScript gets the expected expiry and SHA-1, whether to return the content afterwards, and commands, each
 // after the number of its words. The SHA-1 is that of the first command's reply. It returns {} if the key has changed.
-const changeScript = `local k, i = KEYS[1], 4
+const changeScript = command.DeclaredKeysOnly + `local k, i = KEYS[1], 4
 local function run() local n = ARGV[i]; i = i + n + 1; return redis.call(unpack(ARGV, i - n, i - 1)) end
 local function expiry() return math.max(redis.call('PEXPIRETIME', k), 0) end
 if redis.sha1hex(tostring(run() or '')) ~= ARGV[2] or expiry() ~= tonumber(ARGV[1]) then return {} end
@@ -77,8 +82,8 @@ func Write(ctx context.Context, client *redis.Client, undo *Undo, changes ...*Ch
 			c.Err, failed = err, cmp.Or(failed, err)
 		case refused(err) && strings.Contains(err.Error(), "NOPERM"):
 			c.Err, failed = err, cmp.Or[error](failed, failure.New(failure.Refused,
-				"let the user run EVAL, DUMP, RESTORE and the commands that write the key", "key %.80q: %w", c.Key,
-				err))
+				"let the user run EVAL, DUMP, RESTORE and the commands that read and write the key",
+				"key %.80q: %w", c.Key, err))
 		case refused(err) && exceedsLimit(err):
 			c.Err = err
 		default: // it may be written, so the undo file keeps its line
@@ -99,10 +104,13 @@ func exceedsLimit(err error) bool {
 }
 
 // readsBack reports whether the undo file needs the content that the commands leave.
-func (c *Change) readsBack() bool { return c.whole == nil && c.line != 0 }
+func (c *Change) readsBack() bool { return c.whole == nil && c.patch == nil && c.line != 0 }
 
 // call returns the command that makes the change.
 func (c *Change) call() []any {
+	if c.patch != nil {
+		return c.patchCall()
+	}
 	if c.keeps {
 		return []any{"EVAL", keepScript, 1, c.Key, c.Old.ExpireAt}
 	}
@@ -111,7 +119,12 @@ func (c *Change) call() []any {
 		probe, sum = c.Probe, sha1.Sum(c.Probed)
 	}
 	args := []any{"EVAL", changeScript, 1, c.Key, c.Old.ExpireAt, hex.EncodeToString(sum[:]), c.readsBack()}
-	for _, cmd := range append([]*Command{probe}, c.Commands...) {
+	return appendCounted(appendCounted(args, probe), c.Commands...)
+}
+
+// appendCounted appends commands as a script gets them.
+func appendCounted(args []any, commands ...*Command) []any {
+	for _, cmd := range commands {
 		args = append(append(args, len(cmd.words)), cmd.Args()...)
 	}
 	return args

@@ -13,6 +13,7 @@
 //	leave "users:44" VERSION VERSION    nothing is done
 //	put "users:45" if=SUM at=MS dump=BASE64   both get this content; without dump they lose the key
 //	leave "users:45" if=SUM at=MS dump=BASE64 nothing is done, unless a person makes it a put
+//	put "users:45" if=SUM patch=BASE64        some registers change: see Patch. SUM is its digest
 //	take A "users:46" db=1 VERSION VERSION    any line about a key may name a database after the key
 //	through "users:99"                  all keys below this one were compared
 //	through "users:99" db=1             the same in database 1, and all lower databases were compared
@@ -22,6 +23,9 @@
 // such key. If a version has changed since, the line isn't carried out. A put line is in undo files and in
 // the plans of package undo: SUM is the digest of the content that must be there, and MS is the expiry. A plan of
 // put lines may name no nodes of B.
+//
+// Two comments have a meaning. #again "COMMAND" makes the plan again. Before a note that shows a content, #CRC is
+// that note's checksum, so that nobody edits the note in place of the content.
 //
 // A line without db= is about the plan's namespace itself. Each line names its own database, so people
 // can move and delete lines. A release without databases in plans fails on that word before it writes
@@ -76,6 +80,8 @@ type Entry struct {
 	Sum      string
 	ExpireAt int64
 	Dump     []byte
+	// Patch takes the place of ExpireAt and Dump, unless it is nil.
+	Patch *Patch
 	// Line is the number of the line, from 1. Read sets it.
 	Line int
 	// Note is for people. Append writes it, and Read leaves it out.
@@ -95,13 +101,18 @@ func AppendHead(dst []byte, h Head, notes ...string) []byte {
 func Append(dst []byte, e *Entry) []byte {
 	dst = append(append(dst, e.Choice...), ' ')
 	dst = appendKey(dst, e.Database, e.Key)
-	if e.Choice == Put || e.Sum != "" {
+	if e.Patch != nil {
+		dst = base64.StdEncoding.AppendEncode(fmt.Appendf(dst, " if=%s patch=", e.Sum), e.Patch.encoded())
+	} else if e.Choice == Put || e.Sum != "" {
 		dst = fmt.Appendf(dst, " if=%s at=%d", e.Sum, e.ExpireAt)
 		if e.Dump != nil {
 			dst = base64.StdEncoding.AppendEncode(append(dst, " dump="...), e.Dump)
 		}
 	} else {
 		dst = fmt.Appendf(dst, " %s %s", versionText(e.A), versionText(e.B))
+	}
+	if e.Note != "" && e.Sum != "" {
+		dst = append(dst, " #"+noteSum([]byte(e.Note))...)
 	}
 	if e.Note != "" {
 		dst = append(append(dst, "  # "...), e.Note...)
@@ -162,6 +173,7 @@ type Reader struct {
 	libraries    []string
 	unterminated bool // the last line had no line feed
 	unfinished   bool
+	again        string
 }
 
 // NewReader reads the first lines of a plan.
@@ -321,6 +333,8 @@ func (e *Entry) content(words []string) (err error) {
 			e.Sum = value
 		case "at":
 			e.ExpireAt, err = strconv.ParseInt(value, 10, 64)
+		case "patch":
+			e.Patch, err = parsePatch(value)
 		case "dump":
 			e.Dump, err = base64.StdEncoding.DecodeString(value)
 		default:

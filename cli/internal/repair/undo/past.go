@@ -33,8 +33,8 @@ type past struct {
 	truncated map[uint32]bool
 }
 
-// visitor gets a mutation, the present partition of its key, and its event. A range comes once for each partition.
-type visitor func(partition uint32, m *event.Mutation, in *changefeed.Item) error
+// visitor gets an event once for each present partition that may have its keys. owns selects that one's mutations.
+type visitor func(partition uint32, in *changefeed.Item, owns func(*event.Mutation) bool) error
 
 func (p *past) String() string {
 	if p.base == nil {
@@ -136,26 +136,26 @@ func (p *past) checkStart(n uint32, dropped event.Position, before int64) error 
 	}
 	return failure.New(failure.Compacted, "add --backup, or start with the oldest change in the log: --from earliest",
 		"the log of partition %d may lack a part of the window: it begins after %s, at %s",
-		n, dropped, time.Unix(0, before).UTC().Format(time.RFC3339Nano))
+		n, dropped, Instant(before))
 }
 
-// split visits the mutations of an event, which was made when the namespace had some partitioning.
+// split visits an event, which was made when the namespace had some partitioning.
 func (p *past) split(cut store.Partitioning, item *changefeed.Item, visit visitor) error {
+	for i := range item.Event.Mutations {
+		if op := item.Event.Mutations[i].Op; !op.Known() {
+			return failure.New(failure.NotSupported, "use a newer zankv-repair", "a change has the unknown %s", op)
+		}
+	}
 	heirs := cut.Sharing(item.Stamp.Partition, p.window.cut)
 	for heir := range heirs.All() {
 		s, ok := p.window.spans[heir]
 		if !ok {
 			continue
 		}
-		err := cmp.Or(s.from.check(cut, item.Stamp), s.until.check(cut, item.Stamp))
-		for i := 0; i < len(item.Event.Mutations) && err == nil; i++ {
-			switch m := &item.Event.Mutations[i]; {
-			case !m.Op.Known():
-				err = failure.New(failure.NotSupported, "use a newer zankv-repair", "a change has the unknown %s", m.Op)
-			case heirs.Count == 1 || m.Op == event.OpRange || p.window.cut.PartitionOf(m.Key) == heir:
-				err = visit(heir, m, item)
-			}
+		owns := func(m *event.Mutation) bool {
+			return heirs.Count == 1 || m.Op == event.OpRange || p.window.cut.PartitionOf(m.Key) == heir
 		}
+		err := cmp.Or(s.from.check(cut, item.Stamp), s.until.check(cut, item.Stamp), visit(heir, item, owns))
 		if err != nil {
 			return err
 		}

@@ -12,7 +12,6 @@ import (
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
-	"github.com/zankv/zankv/cli/internal/term"
 )
 
 // The keys of a batch are read from the cluster together.
@@ -20,6 +19,8 @@ const (
 	batchKeys  = 1000
 	batchBytes = 8 << 20
 )
+
+const unlogged = "its earlier value isn't in the log"
 
 const tooLarge = "it is too large to be written at once; restore --only can bring it back"
 
@@ -33,6 +34,9 @@ type planner struct {
 
 	batch []*timeline
 	bytes int
+	// unsure has the lines that offer earlier values. They follow the batch's other lines, because apply needs
+	// further round trips whenever a key repeats.
+	unsure []byte
 }
 
 // sizeLimits are the largest key and the largest string that RESTORE takes.
@@ -52,11 +56,12 @@ func (l sizeLimits) admit(c *content) bool {
 
 func (p *planner) add(ctx context.Context, t *timeline) error {
 	switch {
-	case t.changes == 0:
-	case t.repair == nil && t.moved == "" && !t.lostChanges:
-		p.summary.count(p.database, t, nil, "")
+	case t.changes == 0 && t.doubt.why == "":
+	case t.repair == nil && t.held == "" && !t.lostChanges && t.doubt.why == "":
+		p.summary.count(p.database, t, intact, "")
 	default:
-		if p.batch, p.bytes = append(p.batch, t), p.bytes+t.size(); len(p.batch) == batchKeys || p.bytes > batchBytes {
+		p.batch, p.bytes = append(p.batch, t), p.bytes+t.size()+t.doubt.size()
+		if len(p.batch) == batchKeys || p.bytes > batchBytes {
 			return p.flush(ctx)
 		}
 	}
@@ -85,11 +90,13 @@ func (p *planner) flush(ctx context.Context) error {
 			}
 		}
 		clear(batch[from:to])
-		return nil
+		_, err = p.out.Write(p.unsure)
+		p.unsure = nil
+		return err
 	})
 }
 
-// write adds the line of a key, unless it needs none.
+// write adds the lines that a key needs.
 func (p *planner) write(t *timeline, read *apply.Content, now int64) error {
 	present, err := contentOf(read)
 	if err != nil {
@@ -97,33 +104,70 @@ func (p *planner) write(t *timeline, read *apply.Content, now int64) error {
 	}
 	present.dropExpired(now)
 	future, left := decide(t, present, now)
-	if read.TooLarge || future != nil && !p.limits.admit(future) {
+	if read.TooLarge || future != nil && future != present && !p.limits.admit(future) {
 		future, left = nil, tooLarge
 	}
-	if left == "" && future.equal(present) {
-		p.summary.count(p.database, t, nil, "")
-		return nil
-	}
-	e := &plan.Entry{Choice: plan.Put, Key: t.key, Database: p.database}
-	if future != nil {
-		e.Sum, e.ExpireAt = read.Sum(), future.expireAt
-		if e.Dump, err = future.dump(); err != nil {
+	fate := fateOf(present, future, left)
+	if fate != intact {
+		e, err := lineFor(present, future, left)
+		if err != nil {
+			return err
+		}
+		if read.TooLarge {
+			e.Note = left
+		} else if e.Sum != "" && e.Patch == nil {
+			e.Sum = read.Sum() // a field may have expired since
+		}
+		if _, err := p.out.Write(p.appendLine(nil, t, e)); err != nil {
 			return err
 		}
 	}
-	switch {
-	case read.TooLarge:
-		e.Choice, e.Note = plan.Leave, left
-	case future == nil:
-		e.Choice, e.Note = plan.Leave, left+"; now: "+describe(present, &content{})
-	case left != "":
-		e.Choice, e.Note = plan.Leave, left+"; now: "+describe(present, future)+"; with put: "+describe(future, present)
-	default:
-		e.Note = "now: " + describe(present, future) + "; future: " + describe(future, present)
+	if fate == restored || fate == removed {
+		p.summary.Repairs++
+		t.doubt.noteRepair(present, future)
 	}
-	p.summary.count(p.database, t, e, left)
-	_, err = p.out.Write(plan.Append(nil, e))
-	return err
+	if fate != leftAlone && t.doubt.why != "" {
+		if offered, err := p.offerEarlier(t, future, now); err != nil {
+			return err
+		} else if offered {
+			fate, left = unsure, t.doubt.why
+		}
+	}
+	p.summary.count(p.database, t, fate, left)
+	return nil
+}
+
+func fateOf(present, future *content, left string) fate {
+	switch {
+	case left != "":
+		return leftAlone
+	case future.equal(present):
+		return intact
+	case future.exists():
+		return restored
+	}
+	return removed
+}
+
+func (p *planner) appendLine(dst []byte, t *timeline, e *plan.Entry) []byte {
+	e.Key, e.Database = t.key, p.database
+	return plan.Append(dst, e)
+}
+
+// offerEarlier adds the line that gives up the later writes of damaged registers, unless those only repaired them.
+func (p *planner) offerEarlier(t *timeline, future *content, now int64) (bool, error) {
+	earlier, why := t.doubt.earlier(future), "unsure: "+t.doubt.why
+	switch earlier.dropExpired(now); {
+	case !earlier.known():
+		earlier, why = nil, why+", and "+unlogged
+	case !t.doubt.lasting && earlier.equal(future):
+		return false, nil
+	case earlier.equal(future) || !p.limits.admit(earlier):
+		earlier = nil
+	}
+	e, err := lineFor(future, earlier, why)
+	p.unsure = p.appendLine(p.unsure, t, e)
+	return true, err
 }
 
 // decide returns a key's content without the damage, or nil if there is none to offer. left is the reason why the
@@ -132,31 +176,31 @@ func decide(t *timeline, present *content, now int64) (future *content, left str
 	if t.lostChanges {
 		return nil, t.lost
 	}
-	if t.moved != "" {
-		left = "a later " + term.Plain(t.moved) + " moved damaged data to another key"
-	}
-	r := t.repair
-	if r == nil {
+	r, left := t.repair, t.held
+	if r == nil && left == "" {
+		return present, ""
+	} else if r == nil {
 		return nil, left
 	}
 	t.complete(present)
 	lapsed := r.want.expired(now)
 	t.is.dropExpired(now)
 	r.want.dropExpired(now)
-	switch {
-	case !r.want.known():
-		return nil, "its earlier value isn't in the log"
+	if !r.want.known() {
+		return nil, cmp.Or(left, unlogged)
+	}
+	switch future = rebase(&t.is, &r.want, present); {
 	case left != "" || !r.want.exists() && !present.exists():
 	case r.dependent() != "":
-		left = "a later " + term.Plain(r.dependent()) + " built on the damage"
+		left = "a later " + r.dependent() + " built on the damage"
 	case t.is.equal(&r.want):
 		return present, ""
-	case !t.is.equal(present):
+	case future == nil:
 		left = "it changed while the plan was made"
 	case r.kept != "":
 		left = "a later " + r.kept + " built on the damage"
 	case lapsed && r.written:
 		left = "its earlier expiry has passed, but a client has written it since"
 	}
-	return &r.want, left
+	return cmp.Or(future, &r.want), left
 }

@@ -19,6 +19,7 @@ type repair struct {
 	kept string
 	// written is set by any good change of the value.
 	written bool
+	doubt   *doubt // the timeline's
 }
 
 // dependent returns a command that has built on the damage, or "".
@@ -42,23 +43,35 @@ func (r *repair) carries(is *content, c *change) bool {
 
 // follow makes a good change on both sides. It reports whether that has overwritten all damage.
 func (r *repair) follow(is *content, c *change) (healed bool) {
+	// Without the damage, the expiry would end with the key.
+	if !r.want.exists() && c.ExpireAt|r.want.expireAt != 0 || r.want.expired(c.Now) {
+		r.doubt.raise(c, !c.replaces())
+	}
 	if c.Op.ChangesExpiry() {
+		if is.expireAt != r.want.expireAt {
+			r.doubt.raise(c, c.ExpireAt != r.want.expireAt)
+			r.doubt.keepExpiry(r.want.expireAt)
+		}
 		is.expireAt, r.want.expireAt = c.ExpireAt, c.ExpireAt
 		return false
 	}
 	r.written = true
+	undamaged := func() bool { return r.built == "" && len(r.builtOn) == 0 && is.sameValue(&r.want) }
 	switch {
 	case c.replaces():
 		return r.replace(is, c)
-	case divided(c.Type) && (r.want.kind == c.Type || !r.want.exists()):
+	case divided(c.Type) && (r.want.kind == c.Type || !r.want.exists()) &&
+		(c.by(overwriting) || c.by(updating) || undamaged()):
+		r.doubt.noteElements(c)
 		r.followElements(is, c)
 		is.apply(c.Mutation)
 		r.want.dropIfEmpty()
-	case r.built == "" && is.sameValue(&r.want):
+	case c.Op != event.OpSet && undamaged():
 		is.apply(c.Mutation)
 		r.takeValue(is)
 	default:
-		r.built = cmp.Or(r.built, c.Command, c.Op.String())
+		r.built = cmp.Or(r.built, c.name())
+		r.doubt.raise(c, true)
 		is.apply(c.Mutation)
 	}
 	return false
@@ -74,6 +87,8 @@ func (r *repair) takeValue(is *content) {
 func (r *repair) replace(is *content, c *change) (healed bool) {
 	old := *is
 	is.apply(c.Mutation)
+	r.doubt.raise(c, !is.equal(&r.want))
+	r.doubt.keepWhole(r.want)
 	keptExpiry := old.exists() && is.expireAt == old.expireAt && old.expireAt != r.want.expireAt
 	switch {
 	case c.by(copying) && is.exists() && is.kind == old.kind:
@@ -129,7 +144,11 @@ func (r *repair) followElements(is *content, c *change) {
 
 func (r *repair) followElement(is *content, c *change, name string, next element) {
 	has, wanted := is.get(name, c.Now), r.want.get(name, c.Now)
-	if c.Type == event.TypeHash {
+	if has != wanted {
+		r.doubt.raise(c, next != wanted || !c.by(overwriting))
+		r.doubt.keepElement(c.Type, name, wanted)
+	}
+	if c.Type == event.TypeHash && (c.by(counting) || c.by(timing)) { // they keep the expiry, or write nothing else
 		if c.by(counting) {
 			next.score = wanted.score
 		}
@@ -137,11 +156,11 @@ func (r *repair) followElement(is *content, c *change, name string, next element
 	}
 	damaged := has != wanted || r.builtOn[name] != ""
 	switch {
-	case damaged && (c.by(counting) || c.by(ranking) && wanted.exists):
+	case damaged && (c.by(counting) || !c.by(overwriting) && !c.by(timing) && next != wanted):
 		if r.builtOn == nil {
 			r.builtOn = map[string]string{}
 		}
-		r.builtOn[name] = c.Command
+		r.builtOn[name] = c.name()
 	case damaged && c.by(timing) && next.exists:
 		wanted.score = next.score
 		r.want.set(name, wanted)

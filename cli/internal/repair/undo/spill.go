@@ -27,7 +27,7 @@ type header struct {
 	Now       int64  // the leader's clock in ms; 0 for a row
 	Pops      uint64 // Mutation.Popped, which the logged form lacks
 	Partition uint32
-	Bad       bool
+	Verdict   verdict
 }
 
 // spill sorts the past of the damaged keys on disk. A range is sorted by its first key.
@@ -48,18 +48,33 @@ func (s *spill) fill(ctx context.Context) error {
 			return err
 		}
 	}
-	return s.past.changes(ctx, func(partition uint32, m *event.Mutation, in *changefeed.Item) error {
-		if m.Op != event.OpRange && !s.wants(partition, m.Key) {
-			return nil
+	return s.past.changes(ctx, s.addEvent)
+}
+
+func (s *spill) addEvent(partition uint32, in *changefeed.Item, owns func(*event.Mutation) bool) error {
+	now := cmp.Or(in.Event.Wall, in.Event.Time/1e6) // an archive has no Wall
+	for m, v := range s.bad.judge(partition, in) {
+		if !owns(m) || m.Op != event.OpRange && !s.wants(partition, m.Key) {
+			continue
 		}
-		now := cmp.Or(in.Event.Wall, in.Event.Time/1e6) // an archive has no Wall
-		return s.add(header{Now: now, Partition: partition, Bad: s.bad.has(partition, m, in)}, m)
-	})
+		var rest *event.Mutation
+		if v.damages() {
+			m, rest = s.bad.split(m)
+		}
+		err := s.add(header{Now: now, Partition: partition, Verdict: v}, m)
+		if err == nil && rest != nil {
+			err = s.add(header{Now: now, Partition: partition}, rest)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // wants takes all keys in a bad range of a truncated log, because replay compares their number with the range's.
 func (s *spill) wants(partition uint32, key []byte) bool {
-	return s.bad.damaged.Has(partition, key) && (s.past.truncated[partition] || s.bad.hasKey(key))
+	return s.bad.concerns(partition, key) || s.past.truncated[partition] && s.bad.marked.Has(partition, key)
 }
 
 func (s *spill) add(h header, m *event.Mutation) (err error) {
@@ -118,7 +133,7 @@ type sweep struct {
 
 func (w *sweep) add(c *change) error {
 	if c.Op == event.OpRange {
-		if c.Bad && w.truncated[c.Partition] {
+		if c.Verdict.damages() && w.truncated[c.Partition] {
 			w.unnamed += c.Count
 		}
 		w.ranges[c.Partition] = slices.Insert(w.ranges[c.Partition], w.rangeAfter(c.Partition, c.Order), c)
@@ -150,12 +165,15 @@ func (w *sweep) applyRanges(next uint64) {
 		if !r.Concerns(t.key) {
 			continue
 		}
-		if r.Bad && w.truncated[p] && r.Count > 0 && t.is.exists() && t.is.kind != anyKind && !t.is.expired(r.Now) {
+		live := t.is.exists() && t.is.kind != anyKind && !t.is.expired(r.Now)
+		if r.Verdict.damages() && w.truncated[p] && r.Count > 0 && live {
 			r.Count--
 			w.unnamed--
 		}
 		c := *r
-		c.Bad = r.Bad && w.bad.hasKey(t.key)
+		if !w.bad.hasKey(t.key) {
+			c.Verdict = good
+		}
 		t.apply(&c)
 	}
 	w.reached = next

@@ -22,8 +22,11 @@ const (
 // Summary describes a plan.
 type Summary struct {
 	Total Counts
-	// FirstLeft has the first keys that are left. The plan has all.
-	FirstLeft []Left
+	// Repairs counts the put lines. Some may be of unsure keys.
+	Repairs uint64
+	// FirstLeft and FirstUnsure have the first such keys. The plan has all.
+	FirstLeft, FirstUnsure []Left
+	Seen                   Seen
 	// Unnamed is how many keys bad ranges have removed that a truncated log doesn't show. They may be of any table.
 	Unnamed uint64
 	// Skipped names the databases and partitions that weren't selected.
@@ -32,14 +35,27 @@ type Summary struct {
 	tables map[tableID]*Table
 }
 
-// Counts has a number of bad changes, and the numbers of their keys by outcome. An intact key needs no repair.
+// Counts has a number of bad changes, and the numbers of their keys by outcome. An intact key needs no repair. An
+// unsure one is right after the plan only if its later writes didn't depend on the damage.
 type Counts struct {
 	Changes uint64 `json:"changes"`
 	Restore uint64 `json:"restore"`
 	Remove  uint64 `json:"remove"`
 	Intact  uint64 `json:"intact"`
 	Leave   uint64 `json:"leave"`
+	Unsure  uint64 `json:"unsure"`
 }
+
+// fate is the column of Counts that a key belongs to.
+type fate int
+
+const (
+	restored fate = iota
+	removed
+	intact
+	leftAlone
+	unsure
+)
 
 // Table is a row of a summary. Keys without a table have the name "".
 type Table struct {
@@ -65,8 +81,8 @@ func (s *Summary) Tables() []*Table {
 	})
 }
 
-// count adds a key. e is its line, or nil.
-func (s *Summary) count(database int, t *timeline, e *plan.Entry, left string) {
+// count adds a key.
+func (s *Summary) count(database int, t *timeline, f fate, why string) {
 	id := tableID{Database: database}
 	if name, ok := event.Table(t.key); ok {
 		id.Name = string(name)
@@ -78,19 +94,18 @@ func (s *Summary) count(database int, t *timeline, e *plan.Entry, left string) {
 		s.tables[id] = &Table{tableID: id}
 	}
 	for _, c := range []*Counts{&s.Total, &s.tables[id].Counts} {
-		switch c.Changes += t.changes; {
-		case e == nil:
-			c.Intact++
-		case left != "":
-			c.Leave++
-		case e.Dump == nil:
-			c.Remove++
-		default:
-			c.Restore++
+		columns := [...]*uint64{
+			restored: &c.Restore, removed: &c.Remove, intact: &c.Intact, leftAlone: &c.Leave, unsure: &c.Unsure,
 		}
+		c.Changes += t.changes
+		*columns[f]++
 	}
-	if left != "" && len(s.FirstLeft) < namedKeys {
-		s.FirstLeft = append(s.FirstLeft, Left{plan.Entry{Key: t.key, Database: database}, left})
+	first := &s.FirstLeft
+	if f == unsure {
+		first = &s.FirstUnsure
+	}
+	if why != "" && len(*first) < namedKeys {
+		*first = append(*first, Left{plan.Entry{Key: t.key, Database: database}, why})
 	}
 }
 

@@ -2,6 +2,7 @@ package undo
 
 import (
 	"bytes"
+	"cmp"
 	"maps"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -20,8 +21,9 @@ type timeline struct {
 	repair *repair
 	// changes counts the bad ones.
 	changes uint64
-	// moved is a good command that has carried damage to another key, or "".
-	moved string
+	// held says why the key is left whatever its content, or is "".
+	held  string
+	doubt doubt
 	// lost says why the content isn't followed, or is "". lostChanges is set if that hides a bad change.
 	lost        string
 	lostChanges bool
@@ -32,20 +34,57 @@ type timeline struct {
 func newTimeline(key []byte, truncated bool) *timeline {
 	t := &timeline{key: bytes.Clone(key)}
 	if truncated {
-		t.is = content{kind: anyKind, body: &body{unknown: true}}
+		t.is = unknownContent()
 	}
 	return t
 }
 
+func (t *timeline) holdMoved(c *change) {
+	t.held = cmp.Or(t.held, "a later "+c.name()+" moved damaged data to another key")
+}
+
+// heldFor has the reasons for which a verdict leaves its key.
+var heldFor = map[verdict]string{
+	torn:   "the filters select only some keys of its transaction or command",
+	copied: "a full sync brought a write of the window, so the log may lack the earlier value",
+}
+
+// suspect notes a change that may have read another key's damage. It is called before the change is made.
+func (t *timeline) suspect(c *change) {
+	t.doubt.why = cmp.Or(t.doubt.why, "a later "+c.name()+" may have read a damaged key")
+	if t.doubt.raise(c, true); t.doubt.whole != nil {
+		return
+	}
+	earlier := t.is
+	if t.lost != "" {
+		earlier = unknownContent()
+	} else if t.repair != nil {
+		earlier = t.repair.want
+	}
+	if earlier.body != nil {
+		earlier.body = earlier.body.clone()
+	}
+	t.doubt.keepWhole(earlier)
+}
+
+func unknownContent() content { return content{kind: anyKind, body: &body{unknown: true}} }
+
 func (t *timeline) apply(c *change) {
-	if t.lost != "" && (c.Bad || !c.replaces()) {
-		if c.Bad {
+	if t.held = cmp.Or(t.held, heldFor[c.Verdict]); c.Verdict == suspect {
+		t.suspect(c)
+	}
+	if t.lost != "" && (c.Verdict.damages() || !c.replaces()) {
+		if c.Verdict.damages() {
 			t.changes, t.lostChanges = t.changes+1, true
 		}
 		return
 	}
 	if t.lostChanges && c.moves() {
-		t.moved = c.Command
+		t.holdMoved(c)
+	}
+	if t.lostChanges {
+		t.doubt.raise(c, true)
+		t.doubt.keepWhole(unknownContent())
 	}
 	t.lost, t.lostChanges = "", false
 	if t.is.partial() && c.Op != event.OpRange {
@@ -56,13 +95,13 @@ func (t *timeline) apply(c *change) {
 	case c.Op.ChangesExpiry() && !t.is.exists(): // another cluster has prolonged it
 		t.lose("it had expired when the backup was made")
 		t.apply(c)
-	case c.Bad:
+	case c.Verdict.damages():
 		t.damage(c)
 	case t.repair == nil || c.Expires(): // the repair's fields expire by the clock
 		t.is.apply(c.Mutation)
 	default:
 		if t.repair.carries(&t.is, c) {
-			t.moved = c.Command
+			t.holdMoved(c)
 		}
 		if healed := t.repair.follow(&t.is, c); healed {
 			t.repair = nil
@@ -86,8 +125,9 @@ func (t *timeline) damage(c *change) {
 	if c.Op == event.OpRange && !t.is.exists() {
 		return
 	}
+	t.doubt.noteDamage(c)
 	if t.changes++; t.repair == nil {
-		t.repair = &repair{want: t.is}
+		t.repair = &repair{want: t.is, doubt: &t.doubt}
 		t.repair.want.elements = maps.Clone(t.is.elements)
 	}
 	if c.Op.OnElements() && !divided(c.Type) && t.is.exists() && t.shared() {

@@ -18,7 +18,7 @@ func TestTooLarge(t *testing.T) {
 	if size := key.size(); size != 0 {
 		t.Errorf("it holds %d bytes", size)
 	}
-	key.apply(&change{header{Bad: true}, &event.Mutation{Op: event.OpDel, Command: "del"}})
+	key.apply(&change{header{Verdict: bad}, &event.Mutation{Op: event.OpDel, Command: "del"}})
 	if future, left := decide(key, &content{}, 1); future != nil || left != tooLarge {
 		t.Errorf("got %v, %q", future, left)
 	}

@@ -8,18 +8,22 @@
 //
 //  1. Nothing is written to the cluster.
 //  2. A put line changes only registers whose last write is bad.
-//  3. A put line is written only if the replay with all changes gives the content that the cluster has.
-//  4. Each damaged key without a put line has a leave line, or counts in Summary.Unnamed.
+//  3. A put line is written only if the replay with all changes gives those registers as the cluster has them.
+//  4. Each damaged key without a put line has a leave line, or counts in Summary.Unnamed. So has each key with
+//     a logged write that may have depended on the damage.
 //  5. After an error there is no plan.
 //
-// Memory: 16 MiB to mark keys, one run of the sort, one batch of keys, and some copies of the largest damaged key.
+// Memory: 32 MiB to mark keys, one run of the sort, one batch of keys, and some copies of the largest damaged key.
 package undo
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -46,19 +50,23 @@ type Options struct {
 	Partitions []uint32
 	Commands   []string
 	Filter     changefeed.Filter
+	Content    tail.ContentFilter
 	// Backup is a directory of backups or a manifest; "" for none. Archive replaces the URI in the manifest.
 	Backup, Archive string
 	// Plan is the file to write. It must not exist.
 	Plan string
+	// Again returns the command that selects the same changes, given the time of the last one.
+	Again func(last int64) string
 	// Say gets lines for the operator.
 	Say func(line string)
 }
 
 var planNotes = []string{
 	"This takes back changes. Each line is a damaged key. Its first word may be edited, or the line deleted:",
-	"  put     the key gets its future content, unless it has changed since",
+	"  put     the key gets its future content, unless the part to repair has changed since",
 	"  leave   nothing is done",
 	"Behind the # are both contents. Of a hash, set or sorted set, they show the elements that differ.",
+	"An unsure key keeps its later writes. Change its leave to put, and it gets its earlier values instead.",
 }
 
 // Run writes the plan.
@@ -76,22 +84,36 @@ func Run(ctx context.Context, o *Options) (*Summary, error) {
 		return nil, err
 	}
 	defer os.RemoveAll(work)
-	file, err := private.Create(filepath.Join(work, "plan"))
+	lines, err := os.CreateTemp(work, "lines")
 	if err != nil {
 		return nil, err
 	}
-	return summary, durable.Replace(o.Plan, file, func(file *os.File) error {
-		out := bufio.NewWriter(file)
-		head := plan.Head{
-			Namespace: o.Live.Namespace, A: plan.Party{Cluster: o.Live.Cluster(), Nodes: o.Live.Peer.Addresses()},
+	defer lines.Close()
+	out := bufio.NewWriter(lines)
+	for _, p := range pasts {
+		if err := planDatabase(ctx, o, p, work, &planner{out: out, summary: summary}); err != nil {
+			return nil, fmt.Errorf("%s: %w", p.live.Namespace, err)
 		}
-		_, _ = out.Write(plan.AppendHead(nil, head, planNotes...)) // Flush returns the error
-		for _, p := range pasts {
-			if err := planDatabase(ctx, o, p, work, &planner{out: out, summary: summary}); err != nil {
-				return fmt.Errorf("%s: %w", p.live.Namespace, err)
-			}
-		}
-		return out.Flush()
+	}
+	if err := out.Flush(); err != nil {
+		return nil, err
+	}
+	return summary, writePlan(o, work, summary.Seen.Last, io.NewSectionReader(lines, 0, math.MaxInt64))
+}
+
+// writePlan puts the head before the lines. The end of an open window isn't known earlier.
+func writePlan(o *Options, work string, last int64, lines io.Reader) error {
+	file, err := private.Create(filepath.Join(work, "plan"))
+	if err != nil {
+		return err
+	}
+	head := plan.Head{
+		Namespace: o.Live.Namespace, A: plan.Party{Cluster: o.Live.Cluster(), Nodes: o.Live.Peer.Addresses()},
+	}
+	text := plan.AppendAgain(plan.AppendHead(nil, head, planNotes...), o.Again(last))
+	return durable.Replace(o.Plan, file, func(file *os.File) error {
+		_, err := io.Copy(file, io.MultiReader(bytes.NewReader(text), lines))
+		return err
 	})
 }
 
@@ -106,7 +128,7 @@ func openPasts(ctx context.Context, o *Options, summary *Summary) (all []*past, 
 			return nil, failure.New(failure.NotFound, "", "namespace %s has no database %d", o.Live.Namespace, number)
 		}
 	}
-	backups, err := listBackups(o)
+	backups, foreign, err := listBackups(o)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +145,7 @@ func openPasts(ctx context.Context, o *Options, summary *Summary) (all []*past, 
 			continue
 		}
 		if backups != nil {
-			if p.base, err = chooseBackup(backups, number, p.window, o.Archive); err != nil {
+			if p.base, err = chooseBackup(backups, foreign, number, p.window, o.Archive); err != nil {
 				return nil, err
 			}
 		}
@@ -134,7 +156,7 @@ func openPasts(ctx context.Context, o *Options, summary *Summary) (all []*past, 
 
 // planDatabase adds the lines of one database to the plan.
 func planDatabase(ctx context.Context, o *Options, p *past, work string, to *planner) error {
-	bad, err := newSelection(o, p.window)
+	chosen, err := newSelection(o, p.window, &to.summary.Seen)
 	if err != nil {
 		return err
 	}
@@ -144,10 +166,10 @@ func planDatabase(ctx context.Context, o *Options, p *past, work string, to *pla
 	}
 	defer sides.Close()
 	o.Say(fmt.Sprintf("%s: reading %s", p.live.Namespace, p))
-	if err := p.changes(ctx, bad.mark); err != nil || bad.empty() {
+	if err := p.changes(ctx, chosen.mark); err != nil || chosen.empty() {
 		return err
 	}
-	changes := &spill{past: p, bad: bad, records: sorted.NewSmallWriter(work)}
+	changes := &spill{past: p, bad: chosen, records: sorted.NewSmallWriter(work)}
 	defer changes.records.Remove()
 	if err := changes.fill(ctx); err != nil {
 		return err
