@@ -19,8 +19,7 @@ import (
 // of its first call's context (CredentialsOf). A Dial's option turns the latter off. If the environment has a
 // login for the address (LoginsEnv, PasswordEnv), every call brings it.
 func GRPC(address string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
-	l := &line{TransportCredentials: insecure.NewCredentials(), address: address, pin: PinIn(opts)}
-	target := address
+	l, target := &line{TransportCredentials: insecure.NewCredentials(), address: address, pin: PinIn(opts)}, address
 	for _, option := range opts {
 		switch o := option.(type) {
 		case dialOption:
@@ -37,6 +36,7 @@ func GRPC(address string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	own := []grpc.DialOption{
 		grpc.WithNoProxy(), grpc.WithTransportCredentials(l), grpc.WithContextDialer(l.dial),
 		grpc.WithChainUnaryInterceptor(l.unary), grpc.WithChainStreamInterceptor(l.stream),
+		grpc.WithDisableServiceConfig(), // its TXT query delays each connection while an outside resolver is silent
 	}
 	login, err := LoginAt(address, os.Getenv(PasswordEnv))
 	if err != nil {
