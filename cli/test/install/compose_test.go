@@ -25,7 +25,8 @@ func (e *engine) up(name, file string) *project {
 	api := processes.New("podman", filepath.Join(e.t.TempDir(), "log"), "podman", "system", "service", "--time=0", socket)
 	must(e.t, api.Start())
 	e.t.Cleanup(api.Kill)
-	p := &project{e, name, []string{"env", "DOCKER_HOST=" + socket, "docker-compose", "-f", source(e.t, "deployments/docker/"+file)}}
+	p := &project{e, name, []string{"env", "DOCKER_HOST=" + socket,
+		"docker-compose", "-f", source(e.t, "deployments/docker/"+file)}}
 	await(e.t, "", append(p.compose, "ps")...)
 	p.do("up", "-d", "--pull=never")
 	want(e.t, run(e.t, "podman", "ps", "--format={{.Ports}}"), `\A((127\.0\.0\.1:\S+)?\n)+\z`)

@@ -68,10 +68,12 @@ func buildImage(t *testing.T, name, file, context string) {
 	home := podmanHome(t)
 	configurePodman(t, home, "")
 	if try("podman", "image", "exists", "debian:12-slim") != nil {
-		run(t, "bash", "-o", "pipefail", "-c", `tar -C "$0" -c . | podman import - docker.io/library/debian:12`, debian(t, "plain"))
+		run(t, "bash", "-o", "pipefail", "-c", `tar -C "$0" -c . | podman import - docker.io/library/debian:12`,
+			debian(t, "plain"))
 		run(t, "podman", "tag", "debian:12", "docker.io/library/debian:12-slim")
 	}
-	line := []string{"podman", "build", "--pull=never", "--network=host", "--isolation=chroot", "-t", name, "-f", source(t, file)}
+	line := []string{"podman", "build", "--pull=never", "--network=host", "--isolation=chroot",
+		"-t", name, "-f", source(t, file)}
 	run(t, slices.Concat(line, goCaches(t), []string{context})...)
 	run(t, "podman", "image", "prune", "--force", "--filter=until=24h")
 }
@@ -109,11 +111,15 @@ func newEngine(t *testing.T) *engine {
 	if !ownNetwork(t) {
 		return nil
 	}
+	ip(t, nil, "addr del 10.0.0.1/8 dev switch", "addr add 10.0.0.1/24 dev switch") // podman needs the other subnets
 	// Without a resolver in this file, or with one on loopback, podman would add public ones.
 	resolver := filepath.Join(t.TempDir(), "resolv.conf")
 	must(t, os.WriteFile(resolver, []byte("nameserver 10.0.0.1\n"), 0o644))
 	run(t, "mount", "--bind", resolver, "/etc/resolv.conf")
 	run(t, "mount", "-t", "tmpfs", "-o", "size=12g", "podman", "/run")
+	if try("test", "-e", "/sys/fs/cgroup/cgroup.controllers") != nil { // crun can't use a mix of both versions
+		run(t, "mount", "-t", "cgroup2", "cgroup2", "/sys/fs/cgroup")
+	}
 	configurePodman(t, "/run/test", podmanHome(t))
 	run(t, "podman", "network", "create", "--subnet=10.3.0.0/24", "pods")
 	t.Cleanup(func() {

@@ -100,12 +100,15 @@ func checkUnits(t *testing.T, sh *shell) {
 	want(t, sh.run(`curl -fsS --cacert $ZANKV_TLS_CA https://$c:12380/health > /dev/null; redis $c cart ping
 on $c 'journalctl -b -u zankv | grep "connection was refused" || true'`), `\APONG\n\z`)
 	for _, port := range []string{"12380", "18001"} {
-		want(t, sh.run(`until curl -fsS --cacert $ZANKV_TLS_CA https://$c:`+port+`/metrics | grep 'use="of etcd"'; do sleep 1; done`),
+		want(t, sh.run(`until curl -fsS --cacert $ZANKV_TLS_CA https://$c:`+port+`/metrics |
+grep 'use="of etcd"'; do sleep 1; done`),
 			`tls_other_expiry_timestamp_seconds\{subject="CN=10.1.0.1,`)
 	}
 
-	for unit, file := range map[string]string{"zankv": "node.json", "placedriver": "placedriver.json", "zankv-etcd": "etcd.yml"} {
-		want(t, sh.run(fmt.Sprintf(`on $c 'sed -i "1a\"typo\": [1,," /etc/zankv/%s; systemctl restart %s 2> /dev/null || echo refused
+	files := map[string]string{"zankv": "node.json", "placedriver": "placedriver.json", "zankv-etcd": "etcd.yml"}
+	for unit, file := range files {
+		want(t, sh.run(fmt.Sprintf(`on $c 'sed -i "1a\"typo\": [1,," /etc/zankv/%s
+systemctl restart %s 2> /dev/null || echo refused
 sed -i /typo/d /etc/zankv/%[1]s; systemctl restart %[2]s'`, file, unit)), `\Arefused\n\z`)
 	}
 	warnings := sh.run("on $c 'journalctl -b -o cat -t zankv -t placedriver -p warning'")
