@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
@@ -46,6 +47,7 @@ func TestSinksKnowTheLatestCertificates(t *testing.T) {
 			time.Sleep(29 * time.Minute)
 			server.issue(a, nodeOfA, localhost)
 			time.Sleep(time.Minute)
+			synctest.Wait()
 		}
 	})
 	testkit.Await(t, "the end of an unused configuration", func() error {

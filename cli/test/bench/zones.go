@@ -157,6 +157,7 @@ func (z *zones) leadingNode(ctx context.Context) (leader *farServer, err error) 
 	client := serverAt(z.scene.line.Ends[0], zoneClusterPort).client()
 	defer client.Close()
 	err = wait.Until(ctx, func(ctx context.Context) error {
+		//lint:ignore SA1019 its reply has the leader first
 		slots, err := client.ClusterSlots(ctx).Result()
 		for _, end := range z.scene.line.Ends {
 			if len(slots) > 0 && slots[0].Nodes[0].Addr == serverAt(end, zoneClusterPort).redis {

@@ -69,7 +69,8 @@ func (s *selection) hasKey(key []byte) bool {
 	return s.keyFilter.Match(&event.Mutation{Op: event.OpDel, Key: key}, nil)
 }
 
-// concerns reports whether a key may have a change that isn't good. A range is bad only for the keys that hasKey accepts.
+// concerns reports whether a key may have a change that isn't good. A range is bad only for the keys that
+// hasKey accepts.
 func (s *selection) concerns(partition uint32, key []byte) bool {
 	return s.marked.Has(partition, key) && s.hasKey(key) || s.suspected.Has(partition, key)
 }
