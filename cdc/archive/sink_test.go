@@ -279,7 +279,8 @@ func TestFailedSyncPoisons(t *testing.T) {
 
 func TestWordsOfErrors(t *testing.T) {
 	for err, words := range map[error]string{
-		fmt.Errorf("write: %w", syscall.ENOSPC): "keep-bytes", fmt.Errorf("open: %w", syscall.EACCES): "user", syscall.EROFS: "user", syscall.EIO: "the disk",
+		fmt.Errorf("write: %w", syscall.ENOSPC): "keep-bytes", fmt.Errorf("open: %w", syscall.EACCES): "user",
+		syscall.EROFS: "ReadWritePaths", syscall.EIO: "the disk",
 	} {
 		problem, ok := errors.AsType[*changefeed.Error](storage(err, "x"))
 		if !ok || problem.Final || problem.Code != changefeed.CodeSinkStorage || problem.Stage != changefeed.StageSink || !strings.Contains(problem.Action, words) ||

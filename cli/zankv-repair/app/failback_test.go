@@ -281,7 +281,7 @@ func TestFailbackToARebuiltCluster(t *testing.T) {
 		w.A = pairtest.NewSide(t, "dc-a", 2)
 		doAll(t, w.A, "set k stray; set new stray")
 		said, _ := w.failback(t, 3, "")
-		wantNamed(t, said, "question", "--rebuilt")
+		wantNamed(t, said, "question", "--rebuilt --contested")
 		said, _ = w.failback(t, 3, "--rebuilt")
 		wantNamed(t, said, "contested", "k")
 		w.untilItWaits(t, "--rebuilt --contested dc-b")
