@@ -142,14 +142,14 @@ type said struct {
 
 var askedLink = regexp.MustCompile("no link runs from (\\S+) to \\S+ Start `([^`]*)`")
 
-// follow serves and reads a run's output until it has ended. It returns the question, if there is one.
+// follow serves and reads a run's output until it has ended. It returns the first question, if there is one.
 func (f *failback) follow(r *run) (question said) {
 	seen, request := 0, f.request
 	read := func() {
 		text := r.String()
 		for line := range strings.Lines(text[seen:]) {
 			var s said
-			if json.Unmarshal([]byte(line), &s) == nil && s.State == "question" {
+			if json.Unmarshal([]byte(line), &s) == nil && s.State == "question" && question.Flag == "" {
 				question = s
 			}
 			f.note(s)
