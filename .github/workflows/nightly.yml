@@ -1,4 +1,4 @@
-# The last tier of tests, a job for each part. actionlint accepts this file, but it hasn't run on a hosted service.
+# The last tier of tests, a job for each part. It hasn't run on a hosted service.
 name: Nightly
 
 on:
@@ -16,11 +16,15 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [node, streams, tools, clients, e2e, crashes, faults, formats, install, drills1, drills2]
+        part: [node, streams, tools, clients, e2e, crashes, faults, formats, install, containers, drills1, drills2]
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # tests build earlier releases
           persist-credentials: false
+      - if: matrix.part == 'containers'
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
       # Some tests create network namespaces and control groups, which needs root.
       - run: sudo CI=true make deps build test-release PART=${{ matrix.part }}
