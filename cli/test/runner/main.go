@@ -66,10 +66,7 @@ func runSuite(name string, race bool, r *report) error {
 // goTest returns a batch's command. It runs two packages for each core, because many wait for disks
 // and other programs. It leaves vet to make check.
 func goTest(suite string, b *batch) *exec.Cmd {
-	timeout := "-timeout=10m"
-	if parts[suite] != nil {
-		timeout = "-timeout=20m" // all tests of a large package, or with the race detector, need more on a slow machine
-	}
+	const timeout = "-timeout=20m" // a large package needs more than the default on a slow machine
 	cmd := exec.Command("go", "test", "-json", "-vet=off", timeout, "-p", strconv.Itoa(2*runtime.GOMAXPROCS(0)))
 	switch suite {
 	case shortSuite:
