@@ -9,7 +9,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 )
 
-// OnGap says what a changefeed does when neither the log nor its archive has its next changes.
+// OnGap says what a changefeed does when only a snapshot could take the place of changes that its sink lacks.
 type OnGap string
 
 const (
@@ -33,6 +33,8 @@ type Gap struct {
 	Count     uint32         `json:"count"`
 	LastAfter event.Position `json:"last_after"`
 	Found     int64          `json:"found"`
+	// Why is the cause of the last one; "" if the log has dropped the changes.
+	Why string `json:"why,omitempty"`
 }
 
 // OpenGap returns a partition's gap, or nil if it has none that isn't accepted.
@@ -57,8 +59,11 @@ func (f *Feed) NewestGap() (found int64) {
 // SnapshotEndsGap reports whether the sink wants only the state, so that a snapshot makes up for lost changes.
 func (s *Spec) SnapshotEndsGap() bool { return s.IsLink() || s.Records == States }
 
-// restorable reports whether the sink is an archive that a point-in-time recovery can use.
-func (s *Spec) restorable() bool {
+// NeedsEveryChange reports whether no snapshot may take the place of changes, unless an operator agrees.
+func (s *Spec) NeedsEveryChange() bool { return s.OnGap == GapFail && !s.SnapshotEndsGap() }
+
+// Restorable reports whether the sink is an archive that a point-in-time recovery can use.
+func (s *Spec) Restorable() bool {
 	u, err := url.Parse(s.SinkURI)
 	return err == nil && (u.Scheme == "file" || u.Scheme == "s3") && u.Query().Get("format") != "parquet" &&
 		s.Filter.IsZero()
@@ -72,6 +77,9 @@ func (g *Gap) Trouble(s *Spec) *Trouble {
 	}
 	t := &Trouble{Stage: StageCompaction, Code: CodeGap, Since: g.Found}
 	t.Reason = fmt.Sprintf("the log has dropped changes that the sink lacks: those after %s (%s)", g.After, from)
+	if g.Why != "" {
+		t.Stage, t.Reason = StageSink, fmt.Sprintf("%s, so the sink lacks changes: those from %s", g.Why, from)
+	}
 	if g.Until != 0 {
 		t.Reason += fmt.Sprintf(" up to %s (%s)", g.Through, time.Unix(0, g.Until).UTC().Format(time.RFC3339))
 	}
@@ -80,12 +88,15 @@ func (g *Gap) Trouble(s *Spec) *Trouble {
 	}
 	accept := "zankv-cdc changefeed accept-gap -c " + cmp.Or(s.Parent, s.ID)
 	switch {
+	case g.Until == 0 && s.OnGap == GapFail && g.Why != "":
+		t.Action = "continue with a snapshot: " + accept + ". To get the changes that the log still has instead, " +
+			"first pause it, and run zankv-cdc checkpoint set"
 	case g.Until == 0 && s.OnGap == GapFail:
 		t.Action = "name an archive that has them (zankv-cdc changefeed update --archive), or continue with a " +
 			"snapshot: " + accept
 	case s.SnapshotEndsGap():
 		t.Action = "let it run: the gap ends when the sink has a whole snapshot"
-	case s.restorable():
+	case s.Restorable():
 		t.Reason += fmt.Sprintf("; no moment from %s until the next backup can be restored", from)
 		t.Action = "take a backup with --archive. If no backup uses this archive: " + accept
 	default:

@@ -77,6 +77,8 @@ type Progress struct {
 	Leftovers string `json:"leftovers,omitempty"`
 	// Gap is the last loss of changes, or nil. Spec.OpenGap tells whether it still counts.
 	Gap *Gap `json:"gap,omitempty"`
+	// Inherited is set if the changefeed has continued another cluster's stream from its own log.
+	Inherited *Inherited `json:"inherited,omitempty"`
 	// MaskMatches says how often each of Spec.Masks has hidden something. Each owner continues the counts.
 	MaskMatches []uint64 `json:"mask_matches,omitempty"`
 

@@ -27,6 +27,8 @@ type Target struct {
 	Store        string
 	// Receipts is Progress.Receipts.
 	Receipts string
+	// Inherited is Progress.Inherited. The writer leaves out the changes that it has.
+	Inherited *Inherited
 	// Redefined says that the sink's records of States may be those of a definition with another format.
 	Redefined bool
 	// Budget bounds the bytes that the writer holds. The writer counts in Meter.
@@ -113,6 +115,8 @@ type Resume struct {
 	// Inherits says that nothing is Known, and that the sink's readers keep the keys of the partition's ancestors.
 	// So a growth needs no snapshot.
 	Inherits bool
+	// Inherited is set if the changefeed takes a stream of Changes over, and has written nothing yet.
+	Inherited *Inherited
 	// Store identifies the store that holds the stream, such as a topic by its id. If it changes
 	// under the same URI, the store was deleted and created again. It is "" if the sink can't tell.
 	Store string

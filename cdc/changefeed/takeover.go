@@ -15,8 +15,11 @@ type Takeover struct {
 	// Turn orders the writers of the stream. It is 0 for the founder, and later a time in ms since 1970.
 	Turn uint64 `json:"turn"`
 	// After has, by namespace, the positions up to which the stream already has this cluster's changes. They
-	// are a list as in Spec.From. Other namespaces begin with a snapshot.
+	// are a list as in Spec.From. Other namespaces begin with a snapshot, unless NeedsEveryChange.
 	After map[string]string `json:"after,omitempty"`
+	// Opened has the positions at which this cluster was opened to clients, in the same form. It is empty unless a
+	// link has brought the earlier writer's changes into this cluster's log.
+	Opened map[string]string `json:"opened,omitempty"`
 }
 
 // Founder returns the cluster that began the changefeed's stream. own is the changefeed's cluster.
@@ -107,7 +110,7 @@ func (s *Spec) validateTakeover() error {
 	case len(t.After) > 0 && !s.Handover:
 		return fmt.Errorf("changefeed %s took its stream over without a snapshot, and keeps --handover", s.ID)
 	case s.From != FromSnapshot:
-		return fmt.Errorf("changefeed %s: a takeover begins with a snapshot: leave --from out", s.ID)
+		return fmt.Errorf("changefeed %s: a takeover begins where the topic ends: leave --from out", s.ID)
 	}
 	return nil
 }

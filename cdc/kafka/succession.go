@@ -34,7 +34,7 @@ func (t *tail) noteTurn(r *record, foreign bool) {
 		t.successor = r.cluster
 	case r.fence:
 	case r.turn < t.own.turn:
-		t.predecessor = r.cluster
+		t.predecessor, t.predecessorTurn = r.cluster, r.turn
 	default:
 		t.predecessor = ""
 	}
@@ -43,7 +43,10 @@ func (t *tail) noteTurn(r *record, foreign bool) {
 // forWriter returns the end of the stream. store is the topic's id.
 func (t *tail) forWriter(store string) message.Tail {
 	if t.predecessor != "" { // none of our records was lost, so a checkpoint stays valid
-		return message.Tail{Inherited: t.last, InheritedFrom: t.predecessor, Expired: true, Store: store}
+		return message.Tail{
+			Inherited: t.last, InheritedFrom: t.predecessor, InheritedTurn: t.predecessorTurn,
+			Expired: true, Store: store,
+		}
 	}
 	return message.Tail{Last: t.last, Expired: t.expired, Store: store}
 }

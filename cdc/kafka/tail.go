@@ -43,6 +43,7 @@ type tail struct {
 	// predecessor is the cluster that wrote last in an earlier turn; "" if ours has written since.
 	// successor is one that has a later turn.
 	predecessor, successor string
+	predecessorTurn        uint64
 	relatives              relatives
 }
 

@@ -127,7 +127,7 @@ func (w *Writer) mutations(ctx context.Context, st *event.Stamp, ev *event.Event
 	w.lines.Begin(st, ev)
 	for int(p.seq) < len(ev.Mutations) {
 		m := &ev.Mutations[p.seq]
-		if p.offset == 0 && !p.tombstone && !w.passes(m, names) {
+		if p.offset == 0 && !p.tombstone && !w.Passes(m, names) {
 			if err := w.filtered(ctx, st, ev, names); err != nil {
 				return err
 			}
@@ -140,10 +140,10 @@ func (w *Writer) mutations(ctx context.Context, st *event.Stamp, ev *event.Event
 	return nil
 }
 
-// passes reports whether a mutation is written: it passes the filter, or it replaces a key that
-// does (ousts).
-func (w *Writer) passes(m *event.Mutation, names event.Names) bool {
-	return w.matcher.Match(m, names) || w.replacesString(m, names)
+// Passes reports whether a mutation is written: it passes the filter, or it replaces a key that
+// does. The cluster that wrote the stream before may have written it already.
+func (w *Writer) Passes(m *event.Mutation, names event.Names) bool {
+	return (w.matcher.Match(m, names) || w.replacesString(m, names)) && !w.target.Inherited.Has(m, names)
 }
 
 // replacesString reports whether m replaces a string that passes the filter by a collection that doesn't. A
@@ -222,7 +222,7 @@ func (w *Writer) filtered(ctx context.Context, st *event.Stamp, ev *event.Event,
 	w.run = w.run[:0]
 	for ; i < len(ev.Mutations) && len(w.run) < w.digestsPerLine; i++ {
 		m := &ev.Mutations[i]
-		if i > int(first) && w.passes(m, names) {
+		if i > int(first) && w.Passes(m, names) {
 			break
 		}
 		if w.digests {

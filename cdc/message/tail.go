@@ -16,9 +16,10 @@ type Tail struct {
 	// Whole is the line that Last is a part of, if it is known.
 	Whole []byte
 	// Inherited is the last message of a stream that the changefeed takes over from the cluster
-	// InheritedFrom. Last is empty then.
+	// InheritedFrom, which wrote it in InheritedTurn. Last is empty then.
 	Inherited     Message
 	InheritedFrom string
+	InheritedTurn uint64
 	// Expired, Inherits, Store and Lost are copied to Resume. Inherits needs Target.Lineage.
 	Expired, Inherits bool
 	Store, Lost       string

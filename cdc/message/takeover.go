@@ -25,13 +25,25 @@ func (w *Writer) takeOver(o *Options) {
 	}
 	before := Tail{Last: o.Tail.Inherited}
 	end, err := before.read(o.Tombstones)
-	if spec.Handover {
+	if spec.Handover || spec.NeedsEveryChange() {
 		w.predecessor = &event.Predecessor{
 			Cluster: o.Tail.InheritedFrom, History: end.resume.History, Position: end.last,
 		}
 	}
-	if err != nil || end.open || end.resume.InSnapshot { // only a snapshot can follow an incomplete event
+	found := &changefeed.Inherited{
+		Cluster: o.Tail.InheritedFrom, Turn: o.Tail.InheritedTurn, Partition: o.Target.Partition,
+		After: end.resume.After, History: end.resume.History, Next: end.partial.position, Begun: end.partial.seq,
+		Time: max(end.resume.Time, end.attempt.Time), Broken: err != nil || end.resume.InSnapshot,
+	}
+	if end.partial.tombstone {
+		found.Begun++
+	}
+	// Other readers expect a snapshot after an incomplete event.
+	if found.Broken || end.open && !spec.NeedsEveryChange() {
 		w.resume = changefeed.Resume{Known: true, InSnapshot: true, Store: w.resume.Store}
+	}
+	if w.resume.Inherited = found; spec.NeedsEveryChange() && !o.Target.Rewind {
+		w.target.Inherited = found
 	}
 }
 

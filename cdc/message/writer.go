@@ -191,6 +191,7 @@ func newWriter(o Options) (*Writer, error) {
 	w.auditor, w.resume.Lost = o.Auditor, o.Tail.Lost
 	w.checkReceipt()
 	w.takeOver(&o)
+	w.digests = w.digests || w.target.Inherited != nil && spec.Filter.IsZero() // the chain stays verifiable
 	w.digestsPerLine = min(max((w.maxBytes-w.fixed)/digestBytes, 1), mostDigests)
 	return w, nil
 }

@@ -36,13 +36,11 @@ func (c *checker) checkTakeover(p *partition) error {
 	return nil
 }
 
-// endsAt returns an error unless the lines so far end with the event that a successor names.
+// endsAt returns an error unless the last complete event is the one that a successor names. A part of the next
+// one may follow, whose rest the successor writes.
 func (p *partition) endsAt(want *event.Predecessor) error {
 	if p.found.Problem != nil { // its later lines weren't checked
 		return nil
-	}
-	if err := p.check.End(); err != nil {
-		return fmt.Errorf("it continues the stream of cluster %s, which is incomplete: %w", p.id.cluster, err)
 	}
 	if last, _ := p.check.Last(); last != want.Position || p.history.Differs(want.History) {
 		return fmt.Errorf("it continues cluster %s after %s of history %s, but the last event was %s of history %s",

@@ -74,14 +74,14 @@ func takeoverToPB(t *changefeed.Takeover) *adminpb.Takeover {
 	if t == nil {
 		return nil
 	}
-	return &adminpb.Takeover{Founder: t.Founder, Turn: t.Turn, After: t.After}
+	return &adminpb.Takeover{Founder: t.Founder, Turn: t.Turn, After: t.After, Opened: t.Opened}
 }
 
 func takeoverFromPB(t *adminpb.Takeover) *changefeed.Takeover {
 	if t == nil {
 		return nil
 	}
-	return &changefeed.Takeover{Founder: t.Founder, Turn: t.Turn, After: t.After}
+	return &changefeed.Takeover{Founder: t.Founder, Turn: t.Turn, After: t.After, Opened: t.Opened}
 }
 
 func masksToPB(masks []changefeed.Mask) (all []*adminpb.Mask) {
@@ -164,7 +164,7 @@ func progressToPB(p *changefeed.Progress) *adminpb.Progress {
 	}
 	if g := p.Gap; g != nil {
 		pb.Gap = &adminpb.Gap{After: positionToPB(g.After), From: g.From, Through: positionToPB(g.Through), Until: g.Until,
-			Count: g.Count, LastAfter: positionToPB(g.LastAfter), Found: g.Found}
+			Count: g.Count, LastAfter: positionToPB(g.LastAfter), Found: g.Found, Why: g.Why}
 	}
 	if t := p.Trouble; t != nil {
 		pb.Trouble = &adminpb.Trouble{Stage: string(t.Stage), Code: string(t.Code), Reason: t.Reason, Action: t.Action, Since: t.Since}
@@ -185,7 +185,7 @@ func progressFromPB(pb *adminpb.Progress) (changefeed.Progress, error) {
 	}
 	if g := pb.Gap; g != nil {
 		p.Gap = &changefeed.Gap{After: positionFromPB(g.After), From: g.From, Through: positionFromPB(g.Through),
-			Until: g.Until, Count: g.Count, LastAfter: positionFromPB(g.LastAfter), Found: g.Found}
+			Until: g.Until, Count: g.Count, LastAfter: positionFromPB(g.LastAfter), Found: g.Found, Why: g.Why}
 	}
 	if t := pb.Trouble; t != nil {
 		p.Trouble = &changefeed.Trouble{Stage: changefeed.Stage(t.Stage), Code: changefeed.Code(t.Code), Reason: t.Reason, Action: t.Action, Since: t.Since}

@@ -94,7 +94,7 @@ func (s *Server) Create(ctx context.Context, r *adminpb.CreateRequest) (*adminpb
 	}
 	var warnings []string
 	if r.GetSpec().GetTakeover().GetTurn() == 0 { // a switch between clusters doesn't wait for that
-		warnings = tryMasks(ctx, &s.opts, &spec)
+		warnings = append(warnOfStreams(ctx, &s.opts, &spec), tryMasks(ctx, &s.opts, &spec)...)
 	}
 	spec.Generation = 1
 	if err := s.opts.Registry.Create(ctx, spec); err != nil {

@@ -36,6 +36,10 @@ type attempt struct {
 	to      until
 	lineage *changefeed.Lineage
 	grown   bool // the next snapshot is that of the partition's first state
+	// takeover is set if the next snapshot follows another cluster's stream, and repeats if it follows one that broke
+	// off.
+	takeover *takeover
+	repeats  bool
 
 	sourceErr     error     // the source's last error
 	dirty         bool      // the writer got something since the last flush
@@ -88,7 +92,7 @@ func (w *worker) attempt() error {
 		Spec: w.spec, Cluster: w.o.Source.Cluster(), Partition: w.partition, Partitions: partitions, Epoch: w.claim.Epoch(),
 		Rewind: before.Forced, Budget: w.o.Budget, Meter: &w.meter, States: a.states, Owned: w.owns,
 		Leftovers: a.leftovers, Acknowledged: acknowledged(&before), Store: before.Store, Lineage: ofStream,
-		Receipts:  before.Receipts,
+		Receipts: before.Receipts, Inherited: before.Inherited,
 		Redefined: redefined(w.spec, &before),
 	})
 	if err != nil {
@@ -138,6 +142,12 @@ func (a *attempt) run(before *changefeed.Progress) error {
 	if a.lineage != nil && !r.Decides {
 		s.followGrowth(&a.lineage.Growth)
 		s.inherit(&a.lineage.Growth, &r)
+	}
+	if err := a.planTakeover(&s, &r); err != nil {
+		return err
+	}
+	if err := a.planGap(&s, before, &r); err != nil {
+		return err
 	}
 	a.at, a.grown, s.snapshot = s.at, s.grown, s.snapshot || before.InSnapshot
 	if a.decides = r.Decides; !r.Decides && !(s.rewind && s.snapshot) && !s.grown {

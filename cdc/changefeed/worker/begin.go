@@ -117,11 +117,17 @@ func (w *worker) beginning(ctx context.Context, from string) (changefeed.Reached
 	}
 	defer stream.Close()
 	item, err := stream.Next(ctx)
-	switch {
-	case err != nil:
+	if err != nil {
 		return fail(err)
-	case item.Event != nil:
-		return changefeed.Reached{Position: item.Stamp.Prev, Chain: item.Stamp.PrevChain, History: item.Stamp.History, Time: item.Event.Time}, nil
 	}
-	return changefeed.Reached{Position: item.Position, Chain: item.Stamp.Chain, History: item.Stamp.History, Time: item.Time}, nil
+	return placeBefore(item), nil
+}
+
+// placeBefore returns the place before an event, or that of a bookmark.
+func placeBefore(item *changefeed.Item) changefeed.Reached {
+	st := item.Stamp
+	if item.Event != nil {
+		return changefeed.Reached{Position: st.Prev, Chain: st.PrevChain, History: st.History, Time: item.Event.Time}
+	}
+	return changefeed.Reached{Position: item.Position, Chain: st.Chain, History: st.History, Time: item.Time}
 }

@@ -300,10 +300,8 @@ func (a *attempt) snapshot() error {
 	if err := a.sameHistory(&base.Stamp); err != nil {
 		return err
 	}
-	if a.missesStart(&base) {
-		if err := a.beginGap(); err != nil {
-			return err
-		}
+	if err := a.noteSnapshot(&base); err != nil {
+		return err
 	}
 	next := changefeed.Place{After: goOn(base.Stamp.Position), History: base.Stamp.History}
 	if next.After == base.Stamp.Position {

@@ -55,6 +55,8 @@ func TestEmptiedSinkGetsASnapshot(t *testing.T) {
 			w.source.logs[0].add(3)
 			after(2 * time.Minute)
 			w.wantOver(10)
+			w.wantState(0, changefeed.Warning, changefeed.CodeGap)
+			w.acceptGap()
 			w.wantState(0, changefeed.Normal, "")
 			p.stop()
 			p = w.start("a")
@@ -98,8 +100,34 @@ func TestRemadeSinkGetsASnapshot(t *testing.T) {
 		w.source.logs[0].add(3)
 		after(2 * time.Minute)
 		w.wantOver(11)
+		w.wantState(0, changefeed.Warning, changefeed.CodeGap)
+		w.acceptGap()
 		w.wantState(0, changefeed.Normal, "")
 		p.stop()
+	})
+}
+
+func TestEmptiedSinkStopsWithOnGapFail(t *testing.T) {
+	in(t, 1, func(w *world) {
+		w.failOnGap()
+		w.source.logs[0].add(10)
+		w.create()
+		for taken := range 2 {
+			p := w.start("a")
+			after(time.Minute)
+			p.stop()
+			w.sink.remake(0, "")
+			p = w.start("b")
+			after(time.Minute)
+			if w.wantState(0, changefeed.Failed, changefeed.CodeGap); w.source.taken() != taken {
+				t.Errorf("%d snapshots before acceptance %d", w.source.taken(), taken+1)
+			}
+			w.acceptGap()
+			w.source.logs[0].add(3)
+			after(2 * time.Minute)
+			w.wantState(0, changefeed.Normal, "")
+			p.stop()
+		}
 	})
 }
 

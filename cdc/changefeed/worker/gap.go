@@ -25,15 +25,49 @@ func (a *attempt) beginGap() error {
 			return err
 		}
 	}
+	return w.openGap(a.at.After, w.checkpoint().Time, "")
+}
+
+// openGap records that the sink lacks the changes after a position, which has the time from. why is Gap.Why. It returns
+// an error if the changefeed has to stop for that, unless an operator has asked for the snapshot.
+func (w *worker) openGap(after event.Position, from int64, why string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	p := &w.mu.progress
-	p.Gap = gapAfter(w.spec, p, a.at.After)
-	if w.spec.OnGap != changefeed.GapFail || w.spec.OpenGap(p) == nil {
+	p.Gap = withGap(w.spec, p, changefeed.Gap{After: after, From: from, Why: why})
+	if w.spec.OnGap != changefeed.GapFail || w.spec.OpenGap(p) == nil || p.Snapshot {
 		return nil
 	}
 	t := p.Gap.Trouble(w.spec)
 	return &changefeed.Error{Stage: t.Stage, Code: t.Code, Final: true, What: t.Reason, Action: t.Action}
+}
+
+// planGap records a gap if the attempt begins with a snapshot in place of changes.
+func (a *attempt) planGap(s *startPoint, before *changefeed.Progress, r *changefeed.Resume) error {
+	switch spec := a.w.spec; {
+	case !s.snapshot || spec.SnapshotEndsGap():
+	case s.rewind && spec.Restorable(): // other sinks' gaps end by the operator's word, which this order is
+		return a.w.openGap(s.at.After, r.Time, "the checkpoint was set to a snapshot")
+	case s.emptied:
+		return a.w.openGap(s.at.After, 0, whyEmptied(before, r))
+	case !s.rewind && !s.grown && r.Inherited == nil:
+		a.repeats = r.InSnapshot && (!r.After.IsZero() || spec.Takeover != nil)
+	}
+	return nil
+}
+
+// noteSnapshot records a gap that only a snapshot's position reveals.
+func (a *attempt) noteSnapshot(base *changefeed.Base) error {
+	takeover, repeats := a.takeover, a.repeats
+	switch a.takeover, a.repeats = nil, false; {
+	case takeover != nil:
+		return takeover.noteSnapshot(a.read, a.at.After, base.Stamp.Position)
+	case repeats && base.Stamp.Position != a.at.After:
+		return a.w.openGap(a.at.After, a.w.checkpoint().Time, "a snapshot broke off")
+	case a.missesStart(base):
+		return a.beginGap()
+	}
+	return nil
 }
 
 // missesStart reports whether a snapshot absorbs the first changes after a growth, because no replica has the first
@@ -42,18 +76,22 @@ func (a *attempt) missesStart(base *changefeed.Base) bool {
 	return a.grown && base.Stamp.Position != a.at.After && a.w.checkpoint().Position.Compare(a.at.After) < 0
 }
 
-// gapAfter returns a partition's record of gaps, given that the changes after a position are gone.
-func gapAfter(spec *changefeed.Spec, p *changefeed.Progress, after event.Position) *changefeed.Gap {
-	gap := changefeed.Gap{After: after, From: p.Time, Count: 1, Found: foundNow(spec)}
+// withGap returns a partition's record of gaps with one more, of which After, From and Why are set.
+func withGap(spec *changefeed.Spec, p *changefeed.Progress, next changefeed.Gap) *changefeed.Gap {
+	gap := next
+	gap.Count, gap.Found = 1, foundNow(spec)
 	switch was, open := p.Gap, spec.OpenGap(p) != nil; {
 	case was == nil:
-	case after.Compare(was.LastAfter) <= 0 && (open || was.Until == 0): // the same gap; the sink may end earlier
-		gap = *was
+	case next.After.Compare(was.LastAfter) <= 0 && (open || was.Until == 0 && was.Why == next.Why):
+		gap = *was // the same gap; the sink may end earlier
+		if was.Until == 0 {
+			gap.Why = next.Why
+		}
 	case open:
 		gap.After, gap.From, gap.Count = was.After, was.From, was.Count+1
 	}
-	if gap.LastAfter = after; after.Compare(gap.After) < 0 {
-		gap.After, gap.From = after, p.Time
+	if gap.LastAfter = next.After; next.After.Compare(gap.After) < 0 {
+		gap.After, gap.From = next.After, next.From
 	}
 	return &gap
 }
@@ -77,7 +115,7 @@ func (a *attempt) joinsLate() bool {
 func (a *attempt) saveGapEnd(base *changefeed.Base) error {
 	w := a.w
 	was := w.checkpoint().Gap
-	if was == nil || was.LastAfter != a.at.After {
+	if was == nil || was.LastAfter != a.at.After || was.Until != 0 && was.Found <= w.spec.GapsAccepted {
 		return nil
 	}
 	gap := *was

@@ -60,7 +60,7 @@ func (w *worker) saveDue(p *changefeed.Progress, now time.Time) bool {
 		return true
 	case p.InSnapshot != k.saved.InSnapshot, p.Leftovers != k.saved.Leftovers, p.Store != k.saved.Store,
 		p.Gap != k.saved.Gap, p.Room != k.saved.Room, p.Uncompacted != k.saved.Uncompacted,
-		p.Revision != k.saved.Revision:
+		p.Revision != k.saved.Revision, p.Inherited != k.saved.Inherited:
 		return true
 	case p.State == changefeed.Warning && (p.Trouble.Code != k.saved.Trouble.Code || p.Trouble.Code == changefeed.CodeRegistry):
 		return true

@@ -115,7 +115,7 @@ func newWorker(ctx context.Context, o *Options, s *sinks, spec *changefeed.Spec,
 	w.mu.progress = changefeed.Progress{Position: p.Position, Chain: p.Chain, History: p.History, Time: p.Time, Store: p.Store, Forced: p.Forced, Snapshot: p.Snapshot, Began: p.Began}
 	w.mu.progress.InSnapshot, w.mu.progress.Leftovers, w.mu.progress.Gap = p.InSnapshot, p.Leftovers, p.Gap
 	w.mu.stored, w.mu.progress.Receipts = p, p.Receipts
-	w.mu.progress.Revision = p.Revision
+	w.mu.progress.Revision, w.mu.progress.Inherited = p.Revision, p.Inherited
 	matches := make([]atomic.Uint64, len(spec.Masks))
 	w.meter.MaskMatches = &matches
 	for i := range min(len(spec.Masks), len(p.MaskMatches)) {

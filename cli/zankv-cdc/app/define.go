@@ -110,7 +110,7 @@ func createCommand() *cli.Command {
 				"the namespace"},
 		plainKeysFlag(),
 		&cli.StringFlag{Name: "take-over", Usage: "continue the Kafka stream that a changefeed with the same id " +
-			"began in this `CLUSTER`: fence its writer, and write a snapshot"},
+			"began in this `CLUSTER`: fence its writer, and write a snapshot, or with --on-gap fail the missing changes"},
 		&cli.StringFlag{Name: "large", DefaultText: "split for changes, skip-value for state",
 			Usage: "`HOW` to send values that are too large for a message: split (several messages), skip-value " +
 				"(a message that says so), reference (also names the command that reads the value), or fail"},
@@ -146,9 +146,6 @@ func create(c *cli.Context) error {
 		}
 		databases := databasesAfterChange(c, client, &s)
 		warnOfLibraries(c, &s.Spec)
-		if s.Spec.Records == changefeed.States {
-			printWarnings(c, streamsWarning)
-		}
 		printWarnings(c, s.Warnings...)
 		if c.Bool("json") {
 			return feeds.JSON(c.App.Writer, feeds.ObjectOf(&s, time.Now(), databases...))
@@ -166,10 +163,6 @@ func create(c *cli.Context) error {
 		return say(c, "to see its state: zankv-cdc changefeed query -c %s", s.Spec.ID)
 	})
 }
-
-// streamsWarning doesn't depend on the existing keys, because an outbox is often created after its changefeed.
-const streamsWarning = "state records combine a stream's changes, so an entry that is soon deleted may never " +
-	`arrive. To get every entry, use --records changes: see "An outbox" in deployments/manual/consuming.md`
 
 func printWarnings(c *cli.Context, warnings ...string) {
 	for _, w := range warnings {

@@ -17,7 +17,7 @@ import (
 func acceptGapCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "accept-gap",
-		Usage:     "accept that the sink lacks changes which the log has dropped",
+		Usage:     "accept that the sink lacks changes",
 		UsageText: "zankv-cdc changefeed accept-gap [--nodes HOST:GRPC[,…]] -c ID [--no-confirm] [--json]",
 		Description: `Lists the gaps of the changefeed and of its databases, and asks for confirmation on a terminal;
 elsewhere it needs --no-confirm. query and doctor then stop reporting these gaps. A changefeed with --on-gap fail

@@ -42,9 +42,6 @@ func TestMasksAreTriedAndCounted(t *testing.T) {
 	r := command(t, "changefeed create"+feed+` --table users --mask users:email,users:*:a\=b=x,*:card`+
 		` --drop-field users:*:attr\:token,users:*:pin --sink-uri `+hook.URL)
 	warned(r, "users:email", "*:card")
-	if err := r.check(0, "", `--records changes: see "An outbox"`); err != nil {
-		t.Error(err)
-	}
 	testkit.Await(t, "the large value's count", func() error {
 		answer, err := http.Get("http://" + c.http + "/metrics")
 		if err != nil {
@@ -65,4 +62,23 @@ func TestMasksAreTriedAndCounted(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func TestOnlyExistingStreamsGetAWarning(t *testing.T) {
+	t.Parallel()
+	c := newNodeCluster(t, "dc-a", 1)
+	for _, line := range []string{"hset users:1 name Ada", "xadd outbox:1 * f v"} {
+		if err := c.Do(t.Context(), words(line)...).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer hook.Close()
+	for table, want := range map[string]bool{"users": false, "outbox": true} {
+		r := command(t, fmt.Sprintf("changefeed create -c %s --table %[1]s --records state --nodes %s --sink-uri %s",
+			table, c.grpc, hook.URL))
+		if r.code != 0 || strings.Contains(r.stderr, `--records changes: see "An outbox"`) != want {
+			t.Errorf("%s: %+v", table, r)
+		}
+	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // checkTakeover refuses a takeover from a cluster whose partitions are known to differ. It fills in the
-// topic's layout.
+// topic's layout, and where a linked cluster was opened.
 func checkTakeover(ctx context.Context, c *cli.Context, spec *changefeed.Spec) error {
 	if spec.Takeover == nil {
 		return nil
@@ -28,7 +28,8 @@ func checkTakeover(ctx context.Context, c *cli.Context, spec *changefeed.Spec) e
 	if err != nil {
 		return err
 	}
-	own, noted, err := cluster.Profile(clusterclient.DatabaseOf(top, spec.Namespace).Home).Read(ctx)
+	home := clusterclient.DatabaseOf(top, spec.Namespace).Home
+	own, noted, err := cluster.Profile(home).Read(ctx)
 	if err != nil {
 		return client.Wrong("--take-over", err)
 	}
@@ -36,6 +37,17 @@ func checkTakeover(ctx context.Context, c *cli.Context, spec *changefeed.Spec) e
 		return failure.New(failure.Invalid, "", "changefeed %s can't take over: %s",
 			spec.ID, succession.Unequal(from, own))
 	}
-	succession.AdoptLayout(spec, noted)
+	if succession.AdoptLayout(spec, noted); len(noted) == 0 {
+		return nil
+	}
+	sides, err := cluster.Sides(ctx, []string{home}, 0)
+	if err != nil {
+		return client.Wrong("--take-over", err)
+	}
+	opened := map[string][]string{}
+	for _, p := range sides[home].Partitions {
+		opened[p.Namespace] = append(opened[p.Namespace], p.Since.String())
+	}
+	spec.Takeover.Opened = succession.Positions(spec, opened)
 	return nil
 }

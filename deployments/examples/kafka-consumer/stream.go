@@ -98,7 +98,7 @@ func (s *stream) follows(l *event.Line) error {
 	return nil
 }
 
-// takeOver notices the heartbeat with which another cluster continues the stream after a planned switch.
+// takeOver notices the heartbeat with which another cluster continues the stream without a snapshot.
 // The state stays, and the positions begin again.
 func (s *stream) takeOver(heartbeat []byte) error {
 	if !bytes.Contains(heartbeat, []byte(`"takes_over"`)) {
@@ -107,7 +107,7 @@ func (s *stream) takeOver(heartbeat []byte) error {
 	var l event.Line
 	err := s.parser.Parse(heartbeat, &l)
 	if l.TakesOver != nil {
-		s.history, s.began = 0, false
+		s.history, s.began, s.whole = 0, false, false // after a failover, the state may have more than the new cluster
 	}
 	return err
 }

@@ -12,11 +12,12 @@
 package adminpb
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -423,6 +424,7 @@ type Takeover struct {
 	Founder       string                 `protobuf:"bytes,1,opt,name=founder,proto3" json:"founder,omitempty"`
 	Turn          uint64                 `protobuf:"varint,2,opt,name=turn,proto3" json:"turn,omitempty"` // 0 in Create: the node's present time
 	After         map[string]string      `protobuf:"bytes,3,rep,name=after,proto3" json:"after,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Opened        map[string]string      `protobuf:"bytes,4,rep,name=opened,proto3" json:"opened,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -474,6 +476,13 @@ func (x *Takeover) GetTurn() uint64 {
 func (x *Takeover) GetAfter() map[string]string {
 	if x != nil {
 		return x.After
+	}
+	return nil
+}
+
+func (x *Takeover) GetOpened() map[string]string {
+	if x != nil {
+		return x.Opened
 	}
 	return nil
 }
@@ -967,6 +976,7 @@ type Gap struct {
 	Count         uint32                 `protobuf:"varint,5,opt,name=count,proto3" json:"count,omitempty"`
 	LastAfter     *Position              `protobuf:"bytes,6,opt,name=last_after,json=lastAfter,proto3" json:"last_after,omitempty"`
 	Found         int64                  `protobuf:"varint,7,opt,name=found,proto3" json:"found,omitempty"`
+	Why           string                 `protobuf:"bytes,8,opt,name=why,proto3" json:"why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1048,6 +1058,13 @@ func (x *Gap) GetFound() int64 {
 		return x.Found
 	}
 	return 0
+}
+
+func (x *Gap) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
 }
 
 type Trouble struct {
@@ -1966,13 +1983,17 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
 	"generation\x123\n" +
-	"\x06before\x18\x02 \x01(\v2\x1b.zankv.changefeed.v1.FilterR\x06before\"\xb2\x01\n" +
+	"\x06before\x18\x02 \x01(\v2\x1b.zankv.changefeed.v1.FilterR\x06before\"\xb0\x02\n" +
 	"\bTakeover\x12\x18\n" +
 	"\afounder\x18\x01 \x01(\tR\afounder\x12\x12\n" +
 	"\x04turn\x18\x02 \x01(\x04R\x04turn\x12>\n" +
-	"\x05after\x18\x03 \x03(\v2(.zankv.changefeed.v1.Takeover.AfterEntryR\x05after\x1a8\n" +
+	"\x05after\x18\x03 \x03(\v2(.zankv.changefeed.v1.Takeover.AfterEntryR\x05after\x12A\n" +
+	"\x06opened\x18\x04 \x03(\v2).zankv.changefeed.v1.Takeover.OpenedEntryR\x06opened\x1a8\n" +
 	"\n" +
 	"AfterEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +
+	"\vOpenedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"X\n" +
 	"\x04Mask\x12\x12\n" +
@@ -2024,7 +2045,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\vin_snapshot\x18\x11 \x01(\bR\n" +
 	"inSnapshot\x12\x14\n" +
 	"\x05store\x18\x12 \x01(\tR\x05store\x12\x14\n" +
-	"\x05began\x18\x13 \x01(\tR\x05began\"\x87\x02\n" +
+	"\x05began\x18\x13 \x01(\tR\x05began\"\x99\x02\n" +
 	"\x03Gap\x123\n" +
 	"\x05after\x18\x01 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\x05after\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x03R\x04from\x127\n" +
@@ -2033,7 +2054,8 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\x05count\x18\x05 \x01(\rR\x05count\x12<\n" +
 	"\n" +
 	"last_after\x18\x06 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\tlastAfter\x12\x14\n" +
-	"\x05found\x18\a \x01(\x03R\x05found\"y\n" +
+	"\x05found\x18\a \x01(\x03R\x05found\x12\x10\n" +
+	"\x03why\x18\b \x01(\tR\x03why\"y\n" +
 	"\aTrouble\x12\x14\n" +
 	"\x05stage\x18\x01 \x01(\tR\x05stage\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x16\n" +
@@ -2153,7 +2175,7 @@ func file_changefeeds_proto_rawDescGZIP() []byte {
 	return file_changefeeds_proto_rawDescData
 }
 
-var file_changefeeds_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_changefeeds_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_changefeeds_proto_goTypes = []any{
 	(*Position)(nil),             // 0: zankv.changefeed.v1.Position
 	(*Spec)(nil),                 // 1: zankv.changefeed.v1.Spec
@@ -2179,6 +2201,7 @@ var file_changefeeds_proto_goTypes = []any{
 	(*SetCheckpointRequest)(nil), // 21: zankv.changefeed.v1.SetCheckpointRequest
 	nil,                          // 22: zankv.changefeed.v1.Spec.LayoutEntry
 	nil,                          // 23: zankv.changefeed.v1.Takeover.AfterEntry
+	nil,                          // 24: zankv.changefeed.v1.Takeover.OpenedEntry
 }
 var file_changefeeds_proto_depIdxs = []int32{
 	5,  // 0: zankv.changefeed.v1.Spec.filter:type_name -> zankv.changefeed.v1.Filter
@@ -2188,40 +2211,41 @@ var file_changefeeds_proto_depIdxs = []int32{
 	2,  // 4: zankv.changefeed.v1.Spec.revisions:type_name -> zankv.changefeed.v1.Revision
 	5,  // 5: zankv.changefeed.v1.Revision.before:type_name -> zankv.changefeed.v1.Filter
 	23, // 6: zankv.changefeed.v1.Takeover.after:type_name -> zankv.changefeed.v1.Takeover.AfterEntry
-	1,  // 7: zankv.changefeed.v1.Changefeed.spec:type_name -> zankv.changefeed.v1.Spec
-	7,  // 8: zankv.changefeed.v1.Changefeed.begun:type_name -> zankv.changefeed.v1.Partition
-	8,  // 9: zankv.changefeed.v1.Partition.progress:type_name -> zankv.changefeed.v1.Progress
-	0,  // 10: zankv.changefeed.v1.Progress.position:type_name -> zankv.changefeed.v1.Position
-	10, // 11: zankv.changefeed.v1.Progress.trouble:type_name -> zankv.changefeed.v1.Trouble
-	11, // 12: zankv.changefeed.v1.Progress.figures:type_name -> zankv.changefeed.v1.Figures
-	9,  // 13: zankv.changefeed.v1.Progress.gap:type_name -> zankv.changefeed.v1.Gap
-	0,  // 14: zankv.changefeed.v1.Gap.after:type_name -> zankv.changefeed.v1.Position
-	0,  // 15: zankv.changefeed.v1.Gap.through:type_name -> zankv.changefeed.v1.Position
-	0,  // 16: zankv.changefeed.v1.Gap.last_after:type_name -> zankv.changefeed.v1.Position
-	1,  // 17: zankv.changefeed.v1.CreateRequest.spec:type_name -> zankv.changefeed.v1.Spec
-	5,  // 18: zankv.changefeed.v1.UpdateRequest.filter:type_name -> zankv.changefeed.v1.Filter
-	6,  // 19: zankv.changefeed.v1.ListResponse.changefeeds:type_name -> zankv.changefeed.v1.Changefeed
-	12, // 20: zankv.changefeed.v1.Changefeeds.Create:input_type -> zankv.changefeed.v1.CreateRequest
-	13, // 21: zankv.changefeed.v1.Changefeeds.Update:input_type -> zankv.changefeed.v1.UpdateRequest
-	14, // 22: zankv.changefeed.v1.Changefeeds.Pause:input_type -> zankv.changefeed.v1.PauseRequest
-	15, // 23: zankv.changefeed.v1.Changefeeds.Resume:input_type -> zankv.changefeed.v1.ResumeRequest
-	16, // 24: zankv.changefeed.v1.Changefeeds.Remove:input_type -> zankv.changefeed.v1.RemoveRequest
-	18, // 25: zankv.changefeed.v1.Changefeeds.List:input_type -> zankv.changefeed.v1.ListRequest
-	20, // 26: zankv.changefeed.v1.Changefeeds.Get:input_type -> zankv.changefeed.v1.GetRequest
-	21, // 27: zankv.changefeed.v1.Changefeeds.SetCheckpoint:input_type -> zankv.changefeed.v1.SetCheckpointRequest
-	6,  // 28: zankv.changefeed.v1.Changefeeds.Create:output_type -> zankv.changefeed.v1.Changefeed
-	6,  // 29: zankv.changefeed.v1.Changefeeds.Update:output_type -> zankv.changefeed.v1.Changefeed
-	6,  // 30: zankv.changefeed.v1.Changefeeds.Pause:output_type -> zankv.changefeed.v1.Changefeed
-	6,  // 31: zankv.changefeed.v1.Changefeeds.Resume:output_type -> zankv.changefeed.v1.Changefeed
-	17, // 32: zankv.changefeed.v1.Changefeeds.Remove:output_type -> zankv.changefeed.v1.RemoveResponse
-	19, // 33: zankv.changefeed.v1.Changefeeds.List:output_type -> zankv.changefeed.v1.ListResponse
-	6,  // 34: zankv.changefeed.v1.Changefeeds.Get:output_type -> zankv.changefeed.v1.Changefeed
-	6,  // 35: zankv.changefeed.v1.Changefeeds.SetCheckpoint:output_type -> zankv.changefeed.v1.Changefeed
-	28, // [28:36] is the sub-list for method output_type
-	20, // [20:28] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	24, // 7: zankv.changefeed.v1.Takeover.opened:type_name -> zankv.changefeed.v1.Takeover.OpenedEntry
+	1,  // 8: zankv.changefeed.v1.Changefeed.spec:type_name -> zankv.changefeed.v1.Spec
+	7,  // 9: zankv.changefeed.v1.Changefeed.begun:type_name -> zankv.changefeed.v1.Partition
+	8,  // 10: zankv.changefeed.v1.Partition.progress:type_name -> zankv.changefeed.v1.Progress
+	0,  // 11: zankv.changefeed.v1.Progress.position:type_name -> zankv.changefeed.v1.Position
+	10, // 12: zankv.changefeed.v1.Progress.trouble:type_name -> zankv.changefeed.v1.Trouble
+	11, // 13: zankv.changefeed.v1.Progress.figures:type_name -> zankv.changefeed.v1.Figures
+	9,  // 14: zankv.changefeed.v1.Progress.gap:type_name -> zankv.changefeed.v1.Gap
+	0,  // 15: zankv.changefeed.v1.Gap.after:type_name -> zankv.changefeed.v1.Position
+	0,  // 16: zankv.changefeed.v1.Gap.through:type_name -> zankv.changefeed.v1.Position
+	0,  // 17: zankv.changefeed.v1.Gap.last_after:type_name -> zankv.changefeed.v1.Position
+	1,  // 18: zankv.changefeed.v1.CreateRequest.spec:type_name -> zankv.changefeed.v1.Spec
+	5,  // 19: zankv.changefeed.v1.UpdateRequest.filter:type_name -> zankv.changefeed.v1.Filter
+	6,  // 20: zankv.changefeed.v1.ListResponse.changefeeds:type_name -> zankv.changefeed.v1.Changefeed
+	12, // 21: zankv.changefeed.v1.Changefeeds.Create:input_type -> zankv.changefeed.v1.CreateRequest
+	13, // 22: zankv.changefeed.v1.Changefeeds.Update:input_type -> zankv.changefeed.v1.UpdateRequest
+	14, // 23: zankv.changefeed.v1.Changefeeds.Pause:input_type -> zankv.changefeed.v1.PauseRequest
+	15, // 24: zankv.changefeed.v1.Changefeeds.Resume:input_type -> zankv.changefeed.v1.ResumeRequest
+	16, // 25: zankv.changefeed.v1.Changefeeds.Remove:input_type -> zankv.changefeed.v1.RemoveRequest
+	18, // 26: zankv.changefeed.v1.Changefeeds.List:input_type -> zankv.changefeed.v1.ListRequest
+	20, // 27: zankv.changefeed.v1.Changefeeds.Get:input_type -> zankv.changefeed.v1.GetRequest
+	21, // 28: zankv.changefeed.v1.Changefeeds.SetCheckpoint:input_type -> zankv.changefeed.v1.SetCheckpointRequest
+	6,  // 29: zankv.changefeed.v1.Changefeeds.Create:output_type -> zankv.changefeed.v1.Changefeed
+	6,  // 30: zankv.changefeed.v1.Changefeeds.Update:output_type -> zankv.changefeed.v1.Changefeed
+	6,  // 31: zankv.changefeed.v1.Changefeeds.Pause:output_type -> zankv.changefeed.v1.Changefeed
+	6,  // 32: zankv.changefeed.v1.Changefeeds.Resume:output_type -> zankv.changefeed.v1.Changefeed
+	17, // 33: zankv.changefeed.v1.Changefeeds.Remove:output_type -> zankv.changefeed.v1.RemoveResponse
+	19, // 34: zankv.changefeed.v1.Changefeeds.List:output_type -> zankv.changefeed.v1.ListResponse
+	6,  // 35: zankv.changefeed.v1.Changefeeds.Get:output_type -> zankv.changefeed.v1.Changefeed
+	6,  // 36: zankv.changefeed.v1.Changefeeds.SetCheckpoint:output_type -> zankv.changefeed.v1.Changefeed
+	29, // [29:37] is the sub-list for method output_type
+	21, // [21:29] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_changefeeds_proto_init() }
@@ -2236,7 +2260,7 @@ func file_changefeeds_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_changefeeds_proto_rawDesc), len(file_changefeeds_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -106,9 +106,11 @@ func (m *Move) sharesTopic(other *changefeed.Spec) bool {
 	return other.SinkURI == pinned.SinkURI
 }
 
-// Seamless reports whether the successor can do without a snapshot. Hashes would change with the key, which
-// never leaves its cluster.
-func (m *Move) Seamless() bool { return m.Drained && m.Spec.Handover && !m.Spec.HashesValues() }
+// Seamless reports whether the successor begins with the first change after its cluster's opening. Hashes would change
+// with the key, which never leaves its cluster.
+func (m *Move) Seamless() bool {
+	return m.Drained && (m.Spec.Handover || m.Spec.NeedsEveryChange()) && !m.Spec.HashesValues()
+}
 
 // Successor returns the definition that continues the stream. opened has the positions at which its cluster
 // was opened, by namespace and partition. Without them it begins with a snapshot.
@@ -119,10 +121,15 @@ func (m *Move) Successor(opened map[string][]string) changefeed.Spec {
 		Founder: m.Spec.Founder(m.From), Turn: max(uint64(time.Now().UnixMilli()), m.Spec.Turn()+1),
 	}
 	s.Runner = s.FittingRunner()
-	if !m.Seamless() {
-		return s
+	if s.Takeover.Opened = Positions(&s, opened); m.Seamless() {
+		s.Takeover.After, s.Handover = s.Takeover.Opened, true
 	}
-	s.Takeover.After = map[string]string{}
+	return s
+}
+
+// Positions returns those of a changefeed's namespaces in the form of changefeed.Takeover.
+func Positions(s *changefeed.Spec, opened map[string][]string) map[string]string {
+	lists := map[string]string{}
 	for number := range database.Count {
 		name := database.Name(s.Namespace, number)
 		var list []string
@@ -130,10 +137,10 @@ func (m *Move) Successor(opened map[string][]string) changefeed.Spec {
 			list = append(list, fmt.Sprintf("%d=%s", partition, at))
 		}
 		if len(list) > 0 && (number == 0 || s.AllDatabases) {
-			s.Takeover.After[name] = strings.Join(list, ",")
+			lists[name] = strings.Join(list, ",")
 		}
 	}
-	return s
+	return lists
 }
 
 // TakeOver defines the successor in a cluster. It replaces a changefeed that had an earlier turn of the stream.

@@ -95,7 +95,7 @@ func unchanged(roles cluster, namespace string, read *primacy.Side) succession.C
 	}
 }
 
-const unlessForced = "--force moves it with a snapshot, in place of the changes that it hasn't delivered"
+const unlessForced = "--force moves it anyway, which may leave a gap"
 
 // checkChangefeeds refuses a planned switch if a changefeed can't deliver its last changes.
 func checkChangefeeds(ctx context.Context, r *run) error {
@@ -280,6 +280,8 @@ func takeOver(ctx context.Context, r *run, moves []succession.Move, opened map[s
 			how = "paused"
 		case m.Seamless():
 			how = "with the next change"
+		case m.Spec.NeedsEveryChange():
+			how = "with the first change that its topic lacks"
 		}
 		all = append(all, fmt.Sprintf("%s (%s)", m.Spec.ID, how))
 	}
