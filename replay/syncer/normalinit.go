@@ -3,8 +3,13 @@ package syncer
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 
+	"github.com/zankv/zankv/cdc/changefeed/admin"
+	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cluster/peer/equal"
+	"github.com/zankv/zankv/cluster/peer/profile"
 )
 
 // normalInit lets the target continue from the source's present positions, in every namespace
@@ -43,7 +48,43 @@ func (s *Syncer) normalInit(ctx context.Context) (err error) {
 			return err
 		default:
 			s.log.Info("normal init: the clusters are equal, and the target continues from the source's present positions", "namespace", namespace)
+			if err := s.endOpposite(ctx, source, target, db); err != nil {
+				return err
+			}
 		}
 	}
+	return nil
+}
+
+// endOpposite ends the link from the target to the source, if the target is closed and no process runs that link. The
+// operator has reversed the direction then, and both clusters would keep expired keys for the old one. It has nothing
+// left to send, because the clusters are equal. If its syncer returns, that defines it again.
+func (s *Syncer) endOpposite(ctx context.Context, source, target *equal.Cluster, db client.Database) error {
+	feeds, err := admin.Dial(s.o.Target, s.o.toTarget()...)
+	if err != nil {
+		return err
+	}
+	defer feeds.Close()
+	id := ChangefeedID(db.Name, s.sourceID)
+	switch link, err := feeds.Get(ctx, id); {
+	case is(err, admin.NotFound):
+		return nil
+	case err != nil || len(link.Owners) > 0 || link.Spec.Paused:
+		return err
+	}
+	nodes := client.New(client.Options{Nodes: s.o.Target, GRPC: s.o.toTarget()})
+	defer nodes.Close()
+	if p, err := (profile.Namespace{Cluster: nodes, Name: db.Home}).Profile(ctx); err != nil || p.Open {
+		return err
+	}
+	if err := equal.Unlink(ctx, target, source, db.Name); err != nil {
+		return err
+	}
+	if err := feeds.Remove(ctx, id); err != nil { // it needs the operator's role
+		s.log.Warn("normal init: the stopped link in the other direction still retains the target's log", "err", err,
+			"action", fmt.Sprintf("zankv-cdc changefeed remove --nodes %s -c %s", strings.Join(s.o.Target, ","), id))
+		return nil
+	}
+	s.log.Info("normal init: the stopped link in the other direction was removed", "changefeed", id)
 	return nil
 }
