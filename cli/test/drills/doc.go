@@ -34,6 +34,7 @@
 //     expired as that cluster's clients were told, or is in an undo file.
 //  12. While lines of one node are cut, in one direction or both, clients, links and changefeeds go on. Two clusters
 //     that swap their addresses take nothing that is meant for the other, and the links go on afterwards.
+//  13. Each order in the primary has its event in an outbox's topic. That has no snapshot without a gap on record.
 //
 //zankv:test system alone norace
 package drills

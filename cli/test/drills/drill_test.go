@@ -45,6 +45,8 @@ type drill struct {
 	users  map[string]bool
 	script string // the last one's name
 	topic  string // of the changefeed; "" if there is none
+	// outboxGap says that the operator has accepted a gap of the outbox.
+	outboxGap bool
 
 	manual, report *runbook
 	manualOnly     bool // the operator takes no command from a report, and changes none

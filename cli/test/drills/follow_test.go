@@ -91,10 +91,12 @@ func (d *drill) publish(options ...string) {
 }
 
 // removeFenced removes the changefeeds of an old primary, as their errors say. They would retain the log there.
+// It also accepts the gaps of their successors.
 func (d *drill) removeFenced() {
 	if d.topic == "" {
 		return
 	}
+	d.acceptGaps()
 	for _, t := range topics {
 		where := " -c " + t.id + " --nodes " + d.standby.GRPC
 		query := d.run("zankv-cdc changefeed query"+where, 0, 1, 4)

@@ -109,7 +109,7 @@ func (d *drill) awaitTopics() {
 	for _, key := range probeKeys {
 		d.must(client.Set(d.ctx, key, value, 0).Err())
 	}
-	for _, t := range topics {
+	for _, t := range []topic{keptChanges, addedChanges, states} {
 		d.await(standStill, func() error {
 			got := d.consume(t).values()
 			if i := slices.IndexFunc(probeKeys, func(key string) bool { return got[key] != value }); i >= 0 {

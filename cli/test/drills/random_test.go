@@ -46,6 +46,11 @@ func TestDrills(t *testing.T) {
 		"overtaken drain":              (*drill).failBackAfterDrain,
 		"successor without a broker":   (*drill).takeOverWithoutBroker,
 		"doctor after a switch":        (*drill).askDoctorAfterSwitch,
+		"outbox in a planned switch":   (*drill).outboxInPlannedSwitch,
+		"outbox behind the link":       (*drill).outboxBehindTheLink,
+		"outbox ahead of the link":     (*drill).outboxAheadOfTheLink,
+		"outbox beyond the log":        (*drill).outboxBeyondTheLog,
+		"outbox in a recreated topic":  (*drill).outboxInRecreatedTopic,
 	} {
 		t.Run(name, func(t *testing.T) { play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 1}}, scene) })
 	}

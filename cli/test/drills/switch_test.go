@@ -1,8 +1,13 @@
 package drills
 
 import (
+	"context"
+	"errors"
+	"log/slog"
 	"testing"
 	"time"
+
+	"github.com/zankv/zankv/replay/syncer"
 )
 
 // The drills of this file bring each ingredient into every run, whatever the seeds draw.
@@ -97,4 +102,44 @@ func TestThreeNodes(t *testing.T) {
 		d.switchWith((*handover).killed)
 		d.verify()
 	})
+}
+
+// The operations guide stops the link, and starts one in the other direction with syncer_normal_init.
+func TestSwitchByTheGuide(t *testing.T) {
+	play(t, 1, setup{partitions: [2]int{1, 2}}, func(d *drill) {
+		d.databases = 1
+		stop := d.unlinkAll
+		for range 2 {
+			d.work(40)
+			d.run("curl -X POST http://" + d.primary.HTTP + "/synceronly?enable=true")
+			pass(5 * time.Second)
+			stop()
+			d.primary, d.standby = d.standby, d.primary
+			stop = d.syncAfterNormalInit()
+			d.run("curl -X POST http://" + d.primary.HTTP + "/synceronly?enable=false")
+			d.work(40)
+			pass(8 * time.Minute) // without a link back, keys stay for max_clock_offset
+			d.verifyTidy()
+			for _, c := range d.clusters() {
+				d.run("zankv-cdc doctor --nodes " + c.GRPC)
+			}
+		}
+		stop()
+		d.link(d.primary)
+		d.switchWith((*handover).undisturbed)
+		d.verify()
+	})
+}
+
+// syncAfterNormalInit runs the syncer of a node with that key, from the primary to the standby.
+func (d *drill) syncAfterNormalInit() (stop func()) {
+	ctx, cancel := context.WithCancel(d.ctx)
+	s := sure(syncer.Open(ctx, syncer.Options{
+		Source: []string{d.primary.GRPC}, Target: []string{d.standby.GRPC}, NormalInit: true,
+		Logger: slog.New(slog.NewTextHandler(d.story.of("syncer"), nil)),
+	}))(d)
+	ended := make(chan error, 1)
+	go func() { ended <- errors.Join(s.Run(ctx), s.Close()) }()
+	pass(10 * time.Second)
+	return func() { cancel(); d.must(<-ended) }
 }

@@ -11,15 +11,16 @@ import (
 type topic struct{ id, options string }
 
 var (
-	keptChanges  = topic{"kept", "--on-growth keep"}
-	addedChanges = topic{"added", "--on-growth add"}
-	states       = topic{"states", "--records state"}
-	topics       = []topic{keptChanges, addedChanges, states}
+	keptChanges  = topic{"kept", "--handover --on-growth keep"}
+	addedChanges = topic{"added", "--handover --on-growth add"}
+	states       = topic{"states", "--handover --records state"}
+	outbox       = topic{"outbox", "--table orders --records changes --on-gap fail --large fail --on-growth keep"}
+	topics       = []topic{keptChanges, addedChanges, states, outbox}
 )
 
 func (d *drill) createTopics(options string) {
 	for _, t := range topics {
-		d.run(fmt.Sprintf("zankv-cdc changefeed create -c %s %s --handover --nodes %s --sink-uri %s",
+		d.run(fmt.Sprintf("zankv-cdc changefeed create -c %s %s --nodes %s --sink-uri %s",
 			t.id, t.options+" "+options, d.primary.GRPC, d.topic+t.id))
 	}
 }
@@ -51,6 +52,9 @@ func (d *drill) standbyHasTopics() bool {
 func (d *drill) replaceTopics(had int) {
 	noted := d.standby.stopped.Sub(d.standby.grown) > time.Minute // a link reports the count that often
 	alike := had == d.standby.Partitions && d.primary.Partitions == d.standby.Partitions
+	if d.topic != "" && alike && noted && d.acceptGaps() {
+		return
+	}
 	if d.topic == "" || alike && noted {
 		d.Fatal("failover says that data is missing")
 	}
@@ -92,8 +96,12 @@ func (d *drill) verifyTopic() {
 	if d.topic == "" {
 		return
 	}
+	d.verifyOutbox()
 	for _, t := range topics {
 		d.await(2*time.Minute, func() (err error) {
+			if t == outbox {
+				return nil
+			}
 			values := d.consume(t).values()
 			for _, n := range d.names() {
 				got, want := values[n.key], d.keys[n]
