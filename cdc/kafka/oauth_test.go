@@ -82,14 +82,17 @@ func TestTokenFile(t *testing.T) {
 }
 
 // endpoint is a token endpoint without a network. Its tokens last for 100 s.
-type endpoint struct{ status, issued int }
+type endpoint struct {
+	status, issued int
+	kind           string
+}
 
 func (e *endpoint) RoundTrip(r *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
 	w.Header().Set("Content-Type", "application/json")
 	if w.WriteHeader(e.status); e.status == http.StatusOK && r.PostFormValue("scope") == "a b" {
 		e.issued++
-		fmt.Fprintf(w, `{"access_token":"token-%d","expires_in":100}`, e.issued)
+		fmt.Fprintf(w, `{"access_token":"token-%d","token_type":%q,"expires_in":100}`, e.issued, e.kind)
 	} else {
 		fmt.Fprint(w, `{"error":"no","error_description":"SESAME is wrong"}`)
 	}
@@ -113,9 +116,9 @@ func TestTokenRenewal(t *testing.T) {
 			{"refused at once", 0, 200, true, "token-2"},
 			{"refused later", 1, 200, true, "token-3"},
 			{"an outage", 99, 503, false, "token-3"},
-			{"expired in the outage", 1, 503, false, "status 503 no; retry true"},
-			{"a pause after a failure", 0, 200, false, "status 503 no; retry true"},
-			{"a wrong secret", 1, 401, false, "status 401 no; retry false"},
+			{"expired in the outage", 1, 503, false, `status 503 no: "… is wrong"; retry true`},
+			{"a pause after a failure", 0, 200, false, `status 503 no: "… is wrong"; retry true`},
+			{"a wrong secret", 1, 401, false, `status 401 no: "… is wrong"; retry false`},
 			{"recovered", 1, 200, false, "token-4"},
 		} {
 			time.Sleep(time.Duration(step.seconds) * time.Second)
@@ -136,4 +139,22 @@ func TestTokenRenewal(t *testing.T) {
 			connections.Wait()
 		}
 	})
+}
+
+func TestTokenTypes(t *testing.T) {
+	t.Setenv("KAFKA_CLIENT_SECRET", "SESAME")
+	for kind, usable := range map[string]bool{"Bearer": true, "bearer": true, "DPoP": false} {
+		tokens := oauthLogin(t, oauthClient+"http://127.0.0.1:1/token%3Fp%3Dshop&scope=a+b").tokens
+		tokens.client.Transport = &endpoint{status: http.StatusOK, kind: kind}
+		if _, err := tokens.get(t.Context()); (err == nil) != usable {
+			t.Errorf("%s: %v", kind, err)
+		}
+	}
+}
+
+func TestRefusalIsAcknowledged(t *testing.T) {
+	_, response, err := bearer{}.Next(t.Context(), []byte(`{"status":"invalid_token"}`))
+	if string(response) != "\x01" || !strings.Contains(fmt.Sprint(err), "invalid_token") {
+		t.Errorf("got %q and %v", response, err)
+	}
 }

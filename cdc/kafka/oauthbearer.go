@@ -33,10 +33,11 @@ func (b bearer) Start(context.Context) (sasl.StateMachine, []byte, error) {
 	return b, append(first, 1), nil
 }
 
-// Next takes the broker's answer, which is empty unless it refuses the token.
+// Next takes the broker's answer, which is empty unless it refuses the token. The client has to acknowledge a refusal
+// (section 3.2.3), so that comes with a response.
 func (bearer) Next(_ context.Context, answer []byte) (done bool, response []byte, err error) {
 	if len(answer) > 0 {
-		return false, nil, fmt.Errorf("%w: the token has expired or is invalid: %.200s",
+		return false, []byte{1}, fmt.Errorf("%w: the token has expired or is invalid: %.200s",
 			kafkago.SASLAuthenticationFailed, answer)
 	}
 	return true, nil, nil

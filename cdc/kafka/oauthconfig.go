@@ -61,13 +61,16 @@ func takeOAuth(o *sinkuri.Options, mechanism string) *oauthConfig {
 	return c
 }
 
+// secretParameter finds a parameter of a query that is named like a secret.
+var secretParameter = regexp.MustCompile(`(?i)(pass|pwd|secret|key|assertion|credential|signature)[^=&]*=`)
+
 // checkLoginURL doesn't show a wrong URL, because it may contain a secret.
 func (c *oauthConfig) checkLoginURL(o *sinkuri.Options) {
 	switch u, err := url.Parse(c.loginURL); {
 	case err != nil || u.Hostname() == "" || u.Scheme != "https" && u.Scheme != "http":
 		o.Fail("option login-url: want the token endpoint, as https://HOST/PATH")
-	case u.User != nil || u.RawQuery != "" || u.Fragment != "":
-		o.Fail("option login-url: want no login, query or fragment, because the URI isn't kept secret")
+	case u.User != nil || secretParameter.MatchString(u.Query().Encode()) || u.Fragment != "":
+		o.Fail("option login-url: want no login, fragment or secret parameter, because the URI isn't kept secret")
 	case c.loginCA != "" && u.Scheme != "https":
 		o.Fail("option login-ca needs a login-url with https")
 	}

@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"crypto/tls"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/http"
@@ -68,7 +69,7 @@ func (t *tokenCache) get(ctx context.Context) (string, error) {
 	case t.lock <- struct{}{}:
 		defer func() { <-t.lock }()
 	case <-ctx.Done():
-		return "", t.failure(ctx.Err())
+		return "", t.failure(ctx.Err(), "")
 	}
 	if !time.Now().Before(t.renew) || t.refused.Load() && time.Since(t.asked) >= tokenPause {
 		t.renewLocked(ctx)
@@ -109,7 +110,10 @@ func (t *tokenCache) request(ctx context.Context) (*oauth2.Token, error) {
 	defer t.client.CloseIdleConnections()
 	token, err := grant.Token(ctx)
 	if err != nil {
-		return nil, t.failure(err)
+		return nil, t.failure(err, secret)
+	}
+	if token.Type() != "Bearer" { // RFC 6749, section 7.1
+		return nil, &tokenError{url: c.loginURL, cause: fmt.Sprintf("token_type %.40q: want Bearer", token.TokenType)}
 	}
 	if !tokenSyntax.MatchString(token.AccessToken) {
 		return nil, &tokenError{url: c.loginURL, cause: "its access_token isn't a bearer token"}
@@ -117,12 +121,20 @@ func (t *tokenCache) request(ctx context.Context) (*oauth2.Token, error) {
 	return token, nil
 }
 
-// failure describes a request's error. It leaves out the answer's body, which may repeat the secret.
-func (t *tokenCache) failure(err error) error {
+// failure describes a request's error. Of the answer's body it shows only the code and the description, without the
+// client's secret.
+func (t *tokenCache) failure(err error, secret string) error {
 	e := &tokenError{url: t.config.loginURL, cause: err.Error(), temporary: errors.Is(err, context.DeadlineExceeded)}
 	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
 		status := refusal.Response.StatusCode
 		e.cause = strings.TrimSpace(fmt.Sprintf("HTTP status %d %.40s", status, refusal.ErrorCode))
+		if why := refusal.ErrorDescription; why != "" {
+			basic := url.QueryEscape(t.config.clientID) + ":" + url.QueryEscape(secret)
+			for _, form := range []string{base64.StdEncoding.EncodeToString([]byte(basic)), url.QueryEscape(secret), secret} {
+				why = strings.ReplaceAll(why, form, "…")
+			}
+			e.cause += fmt.Sprintf(": %.300q", why)
+		}
 		e.temporary = status >= http.StatusInternalServerError || status == http.StatusTooManyRequests
 	} else if transport, ok := errors.AsType[*url.Error](err); ok {
 		_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)

@@ -104,5 +104,8 @@ func (c *conn) dialogue(ctx context.Context, m sasl.Mechanism) error {
 		}
 		done, data, err = session.Next(ctx, r.AuthBytes)
 	}
+	if err != nil && len(data) > 0 { // the broker's last answer only repeats its refusal
+		_, _ = c.roundTrip(ctx, &saslauthenticate.Request{AuthBytes: data})
+	}
 	return err
 }

@@ -66,8 +66,17 @@ func (b *Bucket) explain(ctx context.Context, err error, do, name string) error 
 		if do == "write" && b.sse == nil {
 			e.Why += ", or the bucket demands the option sse"
 		}
+		e.Why += reasonOf(&answer)
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "ExpiredToken":
-		e.Why, e.Final = fmt.Sprintf("the server refuses the credentials (%s)", answer.Code), true
+		e.Why, e.Final = fmt.Sprintf("the server refuses the credentials (%s)%s", answer.Code, reasonOf(&answer)), true
 	}
 	return e
+}
+
+// reasonOf returns the server's own words for the end of a message. They may name a missing right.
+func reasonOf(answer *minio.ErrorResponse) string {
+	if answer.Message == "" {
+		return ""
+	}
+	return fmt.Sprintf("; the server says %.600q", answer.Message)
 }

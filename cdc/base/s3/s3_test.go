@@ -116,7 +116,7 @@ func TestServerRefuses(t *testing.T) {
 	access, secret := os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY")
 	for words, prepare := range map[string]func() string{
 		"there is no bucket other": func() string { return strings.Replace(s.URI("x"), "//"+s3test.Bucket, "//other", 1) },
-		"refuses the credentials (SignatureDoesNotMatch)": func() string {
+		"refuses the credentials (SignatureDoesNotMatch); the server says": func() string {
 			s3test.Login(t, access, "wrong")
 			return s.URI("x")
 		},
