@@ -7,11 +7,13 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
-from topic import arguments, records
+from topic import arguments, records, topic_id
 
 SCHEMA = """
 CREATE TABLE IF NOT EXISTS offsets (part INTEGER PRIMARY KEY, next INTEGER);
 CREATE TABLE IF NOT EXISTS streams (name BLOB PRIMARY KEY, ms INTEGER, seq INTEGER);
+CREATE TABLE IF NOT EXISTS versions (name BLOB, cluster TEXT, time INTEGER, PRIMARY KEY (name, cluster));
+CREATE TABLE IF NOT EXISTS topics (id TEXT PRIMARY KEY);
 CREATE TABLE IF NOT EXISTS totals (customer TEXT PRIMARY KEY, cents INTEGER);
 """
 
@@ -37,15 +39,36 @@ def handle(db: sqlite3.Connection, event: Fields) -> None:
                (event[b"customer"].decode(), int(event[b"cents"])))
 
 
+def is_new_write(db: sqlite3.Connection, stream: bytes, change: dict[str, Any]) -> bool:
+    """Tells a client's write from its repetition, by its version. That is the same in all clusters."""
+    time, cluster = change["version"].split("@", 1)
+    raised = db.execute("INSERT INTO versions VALUES (?, ?, ?) ON CONFLICT (name, cluster) DO UPDATE "
+                        "SET time = excluded.time WHERE time < excluded.time", (stream, cluster, int(time))).rowcount
+    return raised > 0 and not change.get("snapshot") and change.get("command") == "xadd"
+
+
 def apply(db: sqlite3.Connection, change: dict[str, Any]) -> None:
-    """Handles a change's events, except those that a rewound changefeed repeats."""
+    """Handles a change's events, except those that it repeats."""
     if change["op"] == "snapshot-begin":
         print(f"partition {change['partition']}: a snapshot begins; earlier events may be missing", file=sys.stderr)
-    for stream, entry, fields in sorted(new_entries(change)):
-        last = db.execute("SELECT ms, seq FROM streams WHERE name = ?", (stream,)).fetchone()
-        if last is None or entry > last:
+    entries = sorted(new_entries(change))
+    # Ids repeat if a stream is deleted, so they decide only for copies of a stream, as in a snapshot or a repair.
+    written = bool(entries) and is_new_write(db, entries[0][0], change)
+    for stream, entry, fields in entries:
+        last = db.execute("SELECT ms, seq FROM streams WHERE name = ?", (stream,)).fetchone() or (0, 0)
+        if entry > last or (written and entry == entries[-1][1]):
             handle(db, fields)
-            db.execute("REPLACE INTO streams VALUES (?, ?, ?)", (stream, *entry))
+            db.execute("REPLACE INTO streams VALUES (?, ?, ?)", (stream, *max(entry, last)))
+
+
+def check_topic(db: sqlite3.Connection, found: str) -> None:
+    """Exits if the stored offsets belong to another topic of the same name."""
+    with db:
+        if db.execute("SELECT 1 FROM topics, offsets WHERE id != ?", (found,)).fetchone():
+            sys.exit("the topic was recreated, so events may be missing. To read it from its beginning, "
+                     "empty the table offsets")
+        db.execute("DELETE FROM topics")
+        db.execute("INSERT INTO topics VALUES (?)", (found,))
 
 
 def main() -> None:
@@ -54,6 +77,7 @@ def main() -> None:
     args = parser.parse_args()
     db = sqlite3.connect(args.database)
     db.executescript(SCHEMA)
+    check_topic(db, topic_id(args.brokers, args.topic))
     offsets = dict(db.execute("SELECT part, next FROM offsets"))
     for record in records(args.brokers, args.topic, offsets, args.follow):
         with db:  # one transaction: a crash keeps both the effect and the offset, or neither

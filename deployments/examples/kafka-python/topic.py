@@ -10,8 +10,10 @@ from confluent_kafka import (
     KafkaError,
     KafkaException,
     Message,
+    TopicCollection,
     TopicPartition,
 )
+from confluent_kafka.admin import AdminClient
 
 
 def arguments(description: str | None) -> argparse.ArgumentParser:
@@ -21,6 +23,15 @@ def arguments(description: str | None) -> argparse.ArgumentParser:
     parser.add_argument("topic")
     parser.add_argument("--follow", action="store_true", help="wait for more records at the topic's end")
     return parser
+
+
+def topic_id(brokers: str, topic: str) -> str:
+    """Returns the id that tells a topic from an earlier one with its name. Exits on an error."""
+    admin = AdminClient({"bootstrap.servers": brokers})
+    try:
+        return str(admin.describe_topics(TopicCollection([topic]), request_timeout=30)[topic].result().topic_id)
+    except KafkaException as failure:
+        sys.exit(f"topic {topic}: {failure.args[0].str()}")
 
 
 def records(brokers: str, topic: str, offsets: Mapping[int, int], follow: bool) -> Iterator[Message]:
