@@ -52,7 +52,7 @@ func FileName(first, date, namespace, table, end string) string {
 }
 
 // JoinDate returns the date in the names of a backup's files: yyyy-mm-dd for a day's first edition, and
-// yyyy-mm-dd_2 for its second. Each cluster that takes over a namespace during the day adds one.
+// yyyy-mm-dd_2 for its second. Each further backup of a namespace during the day adds one.
 func JoinDate(day string, edition int) string {
 	if edition <= 1 {
 		return day

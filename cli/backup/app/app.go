@@ -56,6 +56,8 @@ func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 			&cli.Int64Flag{Name: "bytes-per-second", Usage: "read at most this many `BYTES` per second; 0: no limit"},
 			&cli.Int64Flag{Name: "parallel",
 				Usage: "read this `NUMBER` of partitions in parallel; 0: up to 4, fewer if --qps is low"},
+			&cli.BoolFlag{Name: "again", DisableDefaultText: true,
+				Usage: "take a further backup if the directory has today's already"},
 			&cli.BoolFlag{Name: "stale", DisableDefaultText: true,
 				Usage: "don't ask the leaders for their positions. Use it for partitions that lost their quorum; the " +
 					"latest writes may be missing"},
@@ -200,13 +202,13 @@ func (j *job) backUp(c *cli.Context, table string) error {
 	if err != nil {
 		return err
 	}
-	began := time.Now()
+	began, whole := time.Now(), table == "" && len(j.kinds) == len(backupfmt.Types)
 	manifest, _, err := dump.Run(c.Context, dump.Options{
 		Nodes: nodes, Namespace: c.String("namespace"), Table: table,
 		Types: j.kinds, Dir: c.String("data-dir"),
 		KeysPerSecond: c.Int64("qps"), BytesPerSecond: c.Int64("bytes-per-second"), Parallel: int(c.Int64("parallel")), AtLeast: all[0].AtLeast,
 		Archive: all[0].Archive, Databases: all.further(), Version: program.Version(), Now: time.Now, Say: display.Say,
-		Settings: settings,
+		Settings: settings, Again: c.Bool("again") || whole && all.needBackup(),
 	}, top, &state)
 	display.End()
 	if err != nil {
@@ -247,7 +249,7 @@ func (j *job) backUp(c *cli.Context, table string) error {
 	if err := checkWhole(c, nodes, top); err != nil {
 		return err
 	}
-	if table == "" && len(j.kinds) == len(backupfmt.Types) {
+	if whole {
 		all.endGaps(c.Context, display.Say)
 	}
 	return nil

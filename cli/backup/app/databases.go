@@ -3,6 +3,7 @@ package app
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/urfave/cli/v2"
 
@@ -95,6 +96,11 @@ func (all sources) continues(ctx context.Context, made []backupdir.Database) err
 		}
 	}
 	return nil
+}
+
+// needBackup reports whether no earlier backup leads to the end of some archive.
+func (all sources) needBackup() bool {
+	return slices.ContainsFunc(all, func(s source) bool { return s.archive.NeedsBackup() })
 }
 
 // endGaps ends the archives' gaps, because every moment from this backup on can be restored.

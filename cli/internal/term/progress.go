@@ -86,3 +86,12 @@ func (d *Display) End() {
 		fmt.Fprint(d.w, Line)
 	}
 }
+
+// Limited returns the end of a progress line if a job spends most of its time waiting for an option's limit, and
+// otherwise "". rate and limit have the same unit, and a limit of 0 is none.
+func Limited(rate float64, option string, limit int64) string {
+	if limit == 0 || rate < float64(limit)/2 {
+		return ""
+	}
+	return fmt.Sprintf("; %s %d limits it, 0 doesn't", option, limit)
+}

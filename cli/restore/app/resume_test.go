@@ -3,6 +3,7 @@ package app
 import (
 	"encoding/json"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -132,6 +133,9 @@ func TestBeforeTheFlush(t *testing.T) {
 		s.run(s.restore(a, "--to latest --before "+line.TS), 2, "choose one")
 		s.run(s.restore(a, "--before "+line.TS), 0)
 		restoretest.Same(s.T, "the result", s.content(a), want)
+		if s.archived(); strings.Contains(s.run(s.restore(a, "--dry-run --to latest"), 0), "FLUSHDB") {
+			s.Error("restore warns of a flush that was undone")
+		}
 	})
 }
 

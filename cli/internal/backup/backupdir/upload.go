@@ -92,7 +92,7 @@ func (u *Upload) vacant(m *backupfmt.Manifest, all []Listed) error {
 			continue
 		}
 		if slices.ContainsFunc(m.Types, func(t string) bool { return slices.Contains(o.Types, t) }) {
-			return failure.New(failure.Exists, "use another prefix, or remove that backup", "there is a backup of %s already: %s", m.Date, s3.Join(u.to, all[i].Name))
+			return failure.New(failure.Exists, "--again takes a further one", "there is a backup of %s already: %s", m.Date, s3.Join(u.to, all[i].Name))
 		}
 	}
 	return nil
@@ -127,7 +127,7 @@ func (u *Upload) Complete(ctx context.Context, name string) (manifest string, er
 	manifest = s3.Join(u.to, name)
 	if err := u.lock.bucket.Create(ctx, name, data); err != nil {
 		if errors.Is(err, fs.ErrExist) {
-			return "", failure.New(failure.Exists, "use another prefix, or remove that backup", "there is a backup of %s already: %s", m.Date, manifest)
+			return "", failure.New(failure.Exists, "--again takes a further one", "there is a backup of %s already: %s", m.Date, manifest)
 		}
 		return "", err
 	}

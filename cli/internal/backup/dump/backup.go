@@ -68,6 +68,8 @@ type Options struct {
 	// Databases are the namespace's further databases, by number. The manifest tells an empty list
 	// from nil, which means that the caller didn't look for them.
 	Databases []Database
+	// Again makes a further backup if the day has one.
+	Again bool
 	// Settings go into the manifest; they may be nil.
 	Settings *backupfmt.Settings
 	Version  string
@@ -150,7 +152,7 @@ func readAll(ctx context.Context, o *Options, top *replaypb.TopologyResponse, w 
 	}
 	r := &reading{Options: o, work: w, progress: progress}
 	r.keys.PerSecond, r.bytes.PerSecond = o.KeysPerSecond, o.BytesPerSecond
-	progress.begin(len(top.Partitions), w.state.Cuts)
+	progress.begin(o, len(top.Partitions), w.state.Cuts)
 	complete := map[uint32]bool{}
 	for _, c := range w.state.Cuts {
 		complete[c.Partition] = true

@@ -12,7 +12,7 @@ import (
 
 // chooseEdition sets the edition in the names of the backup's files. A namespace has one backup a day.
 // But after a failover or a rebuild, the day's backup is of another cluster or history, and the archive
-// of this one needs a backup to begin with. That is the day's next edition.
+// of this one needs a backup to begin with. That is the day's next edition. Again asks for one.
 func (o *Options) chooseEdition(ctx context.Context, cluster string) error {
 	if o.home != nil || o.edition != 0 {
 		return nil
@@ -33,7 +33,7 @@ func (o *Options) chooseEdition(ctx context.Context, cluster string) error {
 	if last == nil {
 		return nil
 	}
-	other := last.Cluster != cluster
+	other := o.Again || last.Cluster != cluster
 	if !other && o.AtLeast != nil { // otherwise there may be no leaders to ask
 		other, err = o.rebuiltSince(ctx, last)
 	}

@@ -24,15 +24,18 @@ type Progress struct {
 	// seen is the number of partitions whose size is known, and size is the number of all keys
 	// there.
 	seen, size int64
+	// mostKeys and mostBytes are the limits for a second, or 0.
+	mostKeys, mostBytes int64
 }
 
 // running is a partition that is being read.
 type running struct{ read, size int64 }
 
-func (p *Progress) begin(partitions int, cuts []backupfmt.Cut) {
+func (p *Progress) begin(o *Options, partitions int, cuts []backupfmt.Cut) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.began, p.partitions, p.complete, p.running = time.Now(), partitions, len(cuts), map[uint32]*running{}
+	p.mostKeys, p.mostBytes = o.KeysPerSecond, o.BytesPerSecond
 	p.earlier, p.bytes = 0, 0 // of the database before
 	for _, c := range cuts {
 		p.earlier += c.Keys
@@ -91,5 +94,6 @@ func (p *Progress) String() string {
 			line += ", at most " + term.Seconds(left/rate) + " left"
 		}
 	}
-	return line
+	return line + term.Limited(rate, "--qps", p.mostKeys) +
+		term.Limited(float64(p.bytes)/seconds, "--bytes-per-second", p.mostBytes)
 }

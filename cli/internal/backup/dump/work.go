@@ -186,7 +186,7 @@ func vacant(o *Options, date string) error {
 			return err
 		}
 		if len(there) > 0 {
-			return failure.New(failure.Exists, "use another directory, or remove that backup",
+			return failure.New(failure.Exists, "--again takes a further one",
 				"there is a backup of %s already: %s", date, there[0])
 		}
 	}

@@ -45,7 +45,8 @@ type Result struct {
 	Changes  int64 // mutations since the base
 	// Last is the time of the last event.
 	Last time.Time
-	// Flushed is when the last FLUSHDB or deletion by prefix among the changes began; zero if there is none.
+	// Flushed is when the last FLUSHDB or deletion by prefix among the changes began. It is zero if there is none, or if
+	// all their keys were written again.
 	Flushed time.Time
 	// Reached gives the same backup again, however far the archive has grown.
 	Reached Moment
@@ -115,7 +116,7 @@ func Make(ctx context.Context, o Options) (Result, error) {
 	if err = errors.Join(err, r.spill.lines.Remove()); err != nil {
 		return Result{}, errors.Join(err, r.maker.Abandon())
 	}
-	r.result.Flushed, r.result.Reached.Positions = r.flushes.last(), map[uint32]event.Position{}
+	r.result.Reached.Positions = map[uint32]event.Position{}
 	for i := range r.cuts {
 		r.result.Reached.Positions[r.cuts[i].Partition] = r.cuts[i].Position
 		r.cuts[i].Keys = r.keys[r.cuts[i].Partition]
@@ -261,14 +262,19 @@ func memory(m *event.Mutation) int64 {
 func (r *run) fold(bucket int, part, parts uint64) error {
 	folds := make([]event.Fold, r.cut.Partitions)
 	var parser event.Parser
+	flushed := flushedKeys{}
 	err := r.spill.each(bucket, &parser, func(partition uint32, m *event.Mutation) error {
 		if m.Op == event.OpRange || hash(m.Key)/buckets%parts == part {
+			flushed.note(&folds[partition], m)
 			folds[partition].Apply(m)
 		}
 		return nil
 	})
 	if err != nil {
 		return err
+	}
+	if len(flushed) > 0 {
+		r.result.Flushed = r.flushes.last()
 	}
 	for i := range folds {
 		if err := folds[i].Err(); err != nil {

@@ -108,6 +108,9 @@ func (a *Archive) Noted() *backupfmt.Archive {
 	return &backupfmt.Archive{URI: a.spec.SinkURI, Changefeed: a.spec.ID}
 }
 
+// NeedsBackup reports whether no earlier backup leads to the archive's end, because it is new or has a gap.
+func (a *Archive) NeedsBackup() bool { return a != nil && (a.created || a.newestGap != 0) }
+
 // EndGaps ends the gaps that the changefeed had before the backup began, and restarts it in any case. Call it
 // when the archives of all databases continue a backup of all keys.
 func (a *Archive) EndGaps(ctx context.Context) error {

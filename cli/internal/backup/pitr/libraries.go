@@ -74,7 +74,7 @@ func reachLibraries(ctx context.Context, m *backupfmt.Manifest, reached map[*bac
 	case !all.Used:
 		return UnknownLibraries + all.Unknown, nil
 	default:
-		err = failure.New(failure.Error, "take a new backup", "%s: %s%s", m.Namespace, UnknownLibraries, all.Unknown)
+		err = failure.New(failure.Error, "take a new backup, with --again", "%s: %s%s", m.Namespace, UnknownLibraries, all.Unknown)
 	}
 	if known := time.Unix(0, all.KnownUntil); known.Before(reached[m]) {
 		reached[m] = known

@@ -87,6 +87,7 @@ func (p *pass) before(ctx context.Context, rec *backupfmt.Record, at place) (err
 	if err != nil || !rec.Begins {
 		return cmp.Or(err, ctx.Err())
 	}
+	p.progress.written.Add(1)
 	return p.pace.pay(ctx, p.conns)
 }
 

@@ -14,7 +14,7 @@ import (
 // Progress counts what a run has done. Its methods may be called from any goroutine. The zero
 // Progress is ready for use.
 type Progress struct {
-	surveyed atomic.Int64 // keys
+	surveyed, written atomic.Int64 // keys
 
 	mu    sync.Mutex
 	began time.Time
@@ -23,6 +23,7 @@ type Progress struct {
 	before []int64
 	first  int64 // where this run began
 	done   int64
+	limit  int64 // keys per second, or 0
 }
 
 func (p *Progress) checked(bytes int64) {
@@ -32,7 +33,7 @@ func (p *Progress) checked(bytes int64) {
 }
 
 // begin starts to count the writes, from a place on. Without contents, it stops that.
-func (p *Progress) begin(contents []backupdir.Content, from place) {
+func (p *Progress) begin(contents []backupdir.Content, from place, limit int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.before = nil; contents == nil {
@@ -43,7 +44,8 @@ func (p *Progress) begin(contents []backupdir.Content, from place) {
 		p.before = append(p.before, p.before[len(p.before)-1]+c.Bytes)
 	}
 	p.first = p.before[from.File] + from.Offset
-	p.done = p.first
+	p.done, p.limit = p.first, limit
+	p.written.Store(0)
 }
 
 func (p *Progress) at(file int, offset int64) {
@@ -68,6 +70,7 @@ func (p *Progress) String() string {
 	line := fmt.Sprintf("%s of %s", bytesize.Text(p.done), bytesize.Text(all))
 	if rate := float64(p.done-p.first) / seconds; rate > 0 && seconds > 0 {
 		line += fmt.Sprintf(", %s/s, %s left", bytesize.Text(rate), term.Seconds(float64(all-p.done)/rate))
+		line += term.Limited(float64(p.written.Load())/seconds, "--qps", p.limit)
 	}
 	return line
 }

@@ -165,11 +165,11 @@ func Run(ctx context.Context, o Options, contents []backupdir.Content, top *repl
 	if err != nil {
 		return Counts{}, err
 	}
-	progress.begin(nil, j.place)
+	progress.begin(nil, j.place, o.KeysPerSecond)
 	if err := recheck(ctx, r, j.place); err != nil {
 		return j.Counts, err
 	}
-	progress.begin(contents, j.place)
+	progress.begin(contents, j.place, o.KeysPerSecond)
 	for end := (place{File: len(o.Backup.Files)}); j.before(end); {
 		write := func() error { return (&pass{run: r, journal: j, end: end}).write(ctx) }
 		if err := r.persist(ctx, &j.place, write); err != nil {

@@ -59,7 +59,7 @@ func Examine(s *feeds.Status, seen map[uint32]Seen, now time.Time) []Finding {
 		}
 		all = append(all, distinct(findings)...)
 	}
-	return append(all, uncompacted(s)...)
+	return slices.Concat(all, uncompacted(s), unbacked(s))
 }
 
 // ofStanding returns the troubles that the registry has for a partition.

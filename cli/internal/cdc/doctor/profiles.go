@@ -84,7 +84,9 @@ func (l namespaceLinks) uncompared(cluster string, err error) []Finding {
 
 // compare returns a note for a difference. It is a problem if the link should have ended it by now.
 func (l namespaceLinks) compare(from, to, noted *profile.Profile, now time.Time) []Finding {
-	lack := profile.Compare(l.namespace, from, to, noted)
+	lack := profile.Compare(l.namespace, from, to, noted).Without(func(d profile.Difference) bool {
+		return d.Kind == profile.KindChangefeed && from.Changefeed(d.Name).Takeover != nil // a switch has moved it
+	})
 	if lack == nil {
 		return nil
 	}
