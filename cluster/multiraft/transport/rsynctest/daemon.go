@@ -49,9 +49,11 @@ func serveAll(t testing.TB, text string) (port int, stop func()) {
 	if _, err := exec.LookPath("rsync"); err != nil {
 		t.Fatalf("%v: run deployments/toolchain/deps.sh test", err)
 	}
-	// Later lines win. Only root may change its root folder, and only to run as another user.
-	head := fmt.Sprintf("uid = %d\ngid = %d\n", os.Getuid(), os.Getgid())
-	text = head + strings.ReplaceAll(text, "use chroot = yes", "") + "\nuse chroot = no\n"
+	// Only root may change its root folder, or set its groups. Without a uid, root's daemon would run as nobody.
+	text = "use chroot = no\n" + strings.ReplaceAll(text, "use chroot = yes", "")
+	if os.Getuid() == 0 {
+		text = "uid = 0\ngid = 0\n" + text
+	}
 	conf := filepath.Join(t.TempDir(), "rsyncd.conf")
 	if err := os.WriteFile(conf, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
