@@ -176,7 +176,7 @@ func (s *stream) advance(offset int64, n int) error {
 				"up to %d was acknowledged", s.partition, s.topic, offset, s.next)}
 		if s.topicID == "" && s.auditor == nil { // the next owner couldn't notice the loss
 			e.Final, e.Action = true, "Find out who deleted the topic. Then write a snapshot: pause the "+
-				"changefeed, run zankv-cdc checkpoint set --snapshot, and resume it."
+				"changefeed, run zankv-cdc checkpoint set -c ID --partition all --snapshot, and resume it."
 		}
 		return e
 	}

@@ -170,6 +170,6 @@ func (t *Tail) complete(m *Message) (digests int, err error) {
 func diverged(what string, err error) *changefeed.Error {
 	return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeSinkDiverged, Final: true, What: what, Err: err,
 		Action: "look with `zankv-cdc verify` at what the sink holds. Then pause the changefeed, and give it a " +
-			"topic or directory of its own, or write a snapshot (zankv-cdc checkpoint set " +
+			"topic or directory of its own, or write a snapshot (zankv-cdc checkpoint set -c ID " +
 			"--partition all --snapshot), and resume"}
 }

@@ -1,7 +1,7 @@
 # Alerts on changefeeds, for Prometheus: rule_files: [zankv-cdc.rules.yml]. They go by what every data node has at /metrics.
 #
 # What concerns one partition is exported by the node that runs it, what concerns a whole changefeed by every node alike: hence the max over nodes.
-# `zankv-cdc changefeed query ID` and `zankv-cdc doctor` say in words what is wrong; each alert says where to begin.
+# `zankv-cdc changefeed query -c ID` and `zankv-cdc doctor` say in words what is wrong; each alert says where to begin.
 groups:
   - name: zankv-changefeeds
     rules:
@@ -11,7 +11,7 @@ groups:
           severity: critical
         annotations:
           summary: "Changefeed {{ $labels.changefeed }}: {{ $value }} partitions have failed and rest"
-          action: "zankv-cdc changefeed query {{ $labels.changefeed }} names the cause and what to do about it; when that is done: zankv-cdc changefeed resume {{ $labels.changefeed }}. Its position in the log is kept for the time in zankv_cdc_consumer_left_seconds."
+          action: "zankv-cdc changefeed query -c {{ $labels.changefeed }} names the cause and what to do about it; when that is done: zankv-cdc changefeed resume -c {{ $labels.changefeed }}. Its position in the log is kept for the time in zankv_cdc_consumer_left_seconds."
 
       - alert: ZanKVChangefeedPlaceAtRisk
         expr: max by (changefeed, partition) (zankv_changefeed_trouble{code="place-at-risk"}) > 0
@@ -71,7 +71,7 @@ groups:
           severity: critical
         annotations:
           summary: "Changefeed {{ $labels.changefeed }}, partition {{ $labels.partition }}, is {{ $value | humanizeDuration }} behind"
-          action: "zankv-cdc changefeed query {{ $labels.changefeed }} says whether it catches up (ETA) and what holds it back; zankv_changefeed_headroom_bytes how much room is left before its position is lost."
+          action: "zankv-cdc changefeed query -c {{ $labels.changefeed }} says whether it catches up (ETA) and what holds it back; zankv_changefeed_headroom_bytes how much room is left before its position is lost."
 
       - alert: ZanKVChangefeedBehind
         expr: max by (changefeed, partition) (zankv_changefeed_checkpoint_lag_seconds) > 60
@@ -91,7 +91,7 @@ groups:
           severity: critical
         annotations:
           summary: "Changefeed {{ $labels.changefeed }}, partition {{ $labels.partition }}: the checkpoint hasn't moved for 5 minutes, although there is more"
-          action: "The sink acknowledges nothing. zankv-cdc changefeed query {{ $labels.changefeed }} shows what it runs into; if it shows nothing, check the sink, and the log of the owner."
+          action: "The sink acknowledges nothing. zankv-cdc changefeed query -c {{ $labels.changefeed }} shows what it runs into; if it shows nothing, check the sink, and the log of the owner."
 
       - alert: ZanKVChangefeedWarning
         expr: max by (changefeed) (zankv_changefeed_partitions{state="warning"}) > 0
@@ -100,7 +100,7 @@ groups:
           severity: warning
         annotations:
           summary: "Changefeed {{ $labels.changefeed }}: {{ $value }} partitions have run into something for 10 minutes"
-          action: "zankv-cdc changefeed query {{ $labels.changefeed }} says what, and what to do."
+          action: "zankv-cdc changefeed query -c {{ $labels.changefeed }} says what, and what to do."
 
       - alert: ZanKVChangefeedRetries
         expr: sum by (changefeed) (increase(zankv_changefeed_retries_total[10m])) > 20
@@ -108,7 +108,7 @@ groups:
           severity: warning
         annotations:
           summary: "Changefeed {{ $labels.changefeed }} began anew {{ $value | humanize }} times within 10 minutes"
-          action: "The sink or the network to it comes and goes. zankv-cdc changefeed query {{ $labels.changefeed }} shows the last failure."
+          action: "The sink or the network to it comes and goes. zankv-cdc changefeed query -c {{ $labels.changefeed }} shows the last failure."
 
       - alert: ZanKVChangefeedThrottled
         expr: max by (changefeed, partition) (rate(zankv_changefeed_throttled_seconds_total[5m])) > 0.3
@@ -144,4 +144,4 @@ groups:
           severity: warning
         annotations:
           summary: "Consumer {{ $labels.consumer }} of partition {{ $labels.partition }} lost its position in the log of the leader"
-          action: "Another replica may still have it: a reader finds out by itself. A consumer that is gone for good holds nothing back, but should be removed: zankv-cdc checkpoint show lists them."
+          action: "Another replica may still have it: a reader finds out by itself. A consumer that is gone for good holds nothing back, but should be removed: zankv-cdc consumers list shows them."

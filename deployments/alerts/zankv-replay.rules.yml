@@ -21,7 +21,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.sender }} needs a full sync into partition {{ $labels.partition }}, and none is under way"
-          action: "It was down for longer than tombstone_ttl, or never was here as a whole. Its syncer does a full sync by itself: check that it runs (zankv-cdc changefeed query at the source, /syncer/runnings here). A cluster that is no more: POST /syncer/forget/CLUSTER?namespace=NAME on any node here."
+          action: "It was down for longer than tombstone_ttl, or never was here as a whole. Its syncer does a full sync by itself: check that it runs (zankv-cdc changefeed list at the source, /syncer/runnings here). A cluster that is no more: POST /syncer/forget/CLUSTER?namespace=NAME on any node here."
 
       - alert: ZanKVReplayRefused
         expr: max by (partition, sender) (zankv_replay_refused{kind="REFUSED"}) > 0 or max by (partition, sender) (zankv_replay_refused{kind="INVALID"}) > 0
@@ -39,7 +39,7 @@ groups:
           severity: critical
         annotations:
           summary: "Partition {{ $labels.partition }} is {{ $value | humanizeDuration }} behind {{ $labels.sender }}"
-          action: "See that the syncer runs and what holds it back: zankv-cdc changefeed query at the source says so, with an ETA. Once the source's log no longer reaches back there (wal_consumer_bytes, wal_consumer_seconds) a full sync follows."
+          action: "See that the syncer runs and what holds it back: zankv-cdc doctor at the source says so. Once the source's log no longer reaches back there (wal_consumer_bytes, wal_consumer_seconds) a full sync follows."
 
       - alert: ZanKVReplayBehind
         expr: max by (partition, sender) (zankv_replay_lag_seconds) > 60

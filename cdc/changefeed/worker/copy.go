@@ -250,8 +250,9 @@ func (a *attempt) rejoin(cause error) error {
 	if !a.to.isZero() {
 		return &changefeed.Error{
 			Stage: changefeed.StageCompaction, Code: changefeed.CodeLogCompacted, Final: true, Err: cause,
-			What:   lost + ", and a snapshot is of a later state than that at its end",
-			Action: fmt.Sprintf("set the checkpoint to what the log still has (zankv-cdc checkpoint set %s), or give it an archive", a.w.spec.ID),
+			What: lost + ", and a snapshot is of a later state than that at its end",
+			Action: fmt.Sprintf("set the checkpoint to what the log still has (zankv-cdc checkpoint set -c %s), "+
+				"or give it an archive", a.w.spec.ID),
 		}
 	}
 	if err := a.beginGap(); err != nil {
@@ -281,7 +282,8 @@ func (a *attempt) readArchive() (moved bool, err error) {
 		return moved, nil
 	case problem != nil && problem.Stage == changefeed.StageLogRead && problem.Action == "":
 		clear := *problem
-		clear.Action = fmt.Sprintf("repair the archive, or do without it, so that a snapshot replaces what was lost: zankv-cdc changefeed update %s --archive ''", a.w.spec.ID)
+		clear.Action = fmt.Sprintf("repair the archive, or do without it, so that a snapshot replaces "+
+			"what was lost: zankv-cdc changefeed update -c %s --archive ''", a.w.spec.ID)
 		return moved, &clear
 	}
 	return moved, err

@@ -252,7 +252,7 @@ func quota(s *Signs) *changefeed.Trouble {
 	if atBandwidth(s) {
 		t.Code = changefeed.CodeBandwidth
 		t.Reason = fmt.Sprintf("the definition's limit of %s a second holds it back, %s of the time", bytesize.Text(s.Bandwidth), percent(s.Figures.WaitQuota))
-		t.Action = fmt.Sprintf("raise it: zankv-cdc changefeed update %s --bandwidth …", s.Changefeed)
+		t.Action = fmt.Sprintf("raise it: zankv-cdc changefeed update -c %s --bandwidth …", s.Changefeed)
 		return t
 	}
 	if s.Link && s.BudgetUsed < s.BudgetTotal/4*3 { // writers' shares take half of it at most

@@ -76,7 +76,7 @@ func (s *sinks) open(spec *changefeed.Spec) (changefeed.Sink, error) {
 	bad := &changefeed.Error{
 		Stage: changefeed.StageSink, Code: changefeed.CodeSinkConfig, Final: true,
 		What:   fmt.Sprintf("changefeed %s: the sink can't be opened", spec.ID),
-		Action: fmt.Sprintf("correct the URI: zankv-cdc changefeed update %s --sink-uri …", spec.ID),
+		Action: fmt.Sprintf("correct the URI: zankv-cdc changefeed update -c %s --sink-uri …", spec.ID),
 	}
 	u, err := url.Parse(spec.SinkURI)
 	if err != nil {

@@ -240,6 +240,6 @@ func (u until) reachedByBookmark(p event.Position, t int64) bool {
 func badDefinition(spec *changefeed.Spec, what string, err error) error {
 	return &changefeed.Error{
 		Code: changefeed.CodeDefinition, Final: true, What: fmt.Sprintf("changefeed %s: %s", spec.ID, what), Err: err,
-		Action: fmt.Sprintf("correct it: zankv-cdc changefeed update %s --%s …", spec.ID, what),
+		Action: fmt.Sprintf("correct it: zankv-cdc changefeed update -c %s --%s …", spec.ID, what),
 	}
 }

@@ -22,8 +22,8 @@ var (
 )
 
 // actionAnew gives the complete state to the sink and to its readers.
-const actionAnew = "write a snapshot into the same sink (zankv-cdc checkpoint set --partition all --snapshot), or " +
-	"name a new topic or directory (zankv-cdc changefeed update --sink-uri)"
+const actionAnew = "write a snapshot into the same sink (zankv-cdc checkpoint set -c ID --partition all " +
+	"--snapshot), or name a new topic or directory (zankv-cdc changefeed update -c ID --sink-uri URI)"
 
 // actions says what to do about a cause if the error itself doesn't.
 var actions = map[changefeed.Code]string{
@@ -75,7 +75,7 @@ func troubleOf(id string, err *changefeed.Error) *changefeed.Trouble {
 		t.Action = actions[err.Code]
 	}
 	if err.Final && t.Action == "" {
-		t.Action = fmt.Sprintf("zankv-cdc changefeed resume %s, when the cause is gone", id)
+		t.Action = fmt.Sprintf("zankv-cdc changefeed resume -c %s, when the cause is gone", id)
 	}
 	return t
 }

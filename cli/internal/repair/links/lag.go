@@ -87,7 +87,7 @@ func (l Link) lagBehind(ctx context.Context, goal *Goal) (Lag, error) {
 	lineage := goal.source.Lineage(sources...)
 	if lineage.Inherit(places, to); lineage.Has(places, contents.Outgrown) {
 		return Lag{}, failure.New(failure.Refused, "check that the link runs, and wait: it brings them, if necessary "+
-			"by a full sync: zankv-cdc changefeed query --nodes "+l.From.String(),
+			"by a full sync: zankv-cdc changefeed list --nodes "+l.From.String(),
 			"%s of %s has grown before %s had all its changes", namespace, l.From.ID, l.To.ID)
 	}
 	all := Lag{Time: math.MaxInt64}
@@ -103,7 +103,7 @@ func (l Link) lagBehind(ctx context.Context, goal *Goal) (Lag, error) {
 			}
 			if lineage.Of(s) == contents.Lost {
 				return Lag{}, failure.New(failure.Refused, "check that a syncer runs, and wait for its full sync: "+
-					"zankv-cdc changefeed query --nodes "+l.From.String(),
+					"zankv-cdc changefeed list --nodes "+l.From.String(),
 					"%s was rebuilt: partition %s-%d of %s holds changes of %s-%d from the lost log",
 					l.From.ID, namespace, target, l.To.ID, namespace, n)
 			}
@@ -173,12 +173,12 @@ func (l Link) usable(s *replaypb.SenderPlace, namespace string, n int, target ui
 			namespace, n, l.From.ID, namespace, target, l.To.ID)
 	case s.Base == nil && Position(s.Reached.GetPosition()).IsZero() && s.Reached.GetDone() == 0 && s.Time == 0:
 		return failure.New(failure.Refused, "check that a syncer runs, and wait for its full sync: zankv-cdc "+
-			"changefeed query --nodes "+l.From.String(),
+			"changefeed list --nodes "+l.From.String(),
 			"the full sync of partition %s-%d of %s into %s-%d of %s hasn't begun", namespace, n, l.From.ID,
 			namespace, target, l.To.ID)
 	case s.Base != nil:
 		return failure.New(failure.Refused,
-			"wait until it is done: zankv-cdc changefeed query --nodes "+l.From.String(),
+			"wait until it is done: zankv-cdc changefeed list --nodes "+l.From.String(),
 			"a full sync of partition %s-%d of %s into %s-%d of %s is under way, up to key %q", namespace, n,
 			l.From.ID, namespace, target, l.To.ID, s.Through)
 	case s.NeedsSync != "" && len(s.Missing) > 0:
