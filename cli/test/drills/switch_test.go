@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/replay/syncer"
 )
 
@@ -136,6 +139,7 @@ func (d *drill) syncAfterNormalInit() (stop func()) {
 	ctx, cancel := context.WithCancel(d.ctx)
 	s := sure(syncer.Open(ctx, syncer.Options{
 		Source: []string{d.primary.GRPC}, Target: []string{d.standby.GRPC}, NormalInit: true,
+		Dial:   []grpc.DialOption{direct.Dial(d.office.Dial).Option()},
 		Logger: slog.New(slog.NewTextHandler(d.story.of("syncer"), nil)),
 	}))(d)
 	ended := make(chan error, 1)
