@@ -34,7 +34,7 @@ func equal(a, b *rdb.Value) bool {
 	case a.Type == event.TypeJSON:
 		first, err := jsondoc.Parse(nil, a.String)
 		second, bad := jsondoc.Parse(nil, b.String)
-		return err == nil && bad == nil && jsondoc.Equal(first, second)
+		return err == nil && bad == nil && (jsondoc.Equal(first, second) || closeDocuments(a.String, b.String))
 	case a.Type == event.TypeStream:
 		return a.Stream != nil && b.Stream != nil && equalStreams(a.Stream, b.Stream)
 	case a.Type != event.TypeList:
@@ -50,9 +50,13 @@ func equal(a, b *rdb.Value) bool {
 // sameScore allows for the last digits of a sorted set's fractions. Redis replicates the commands that compute
 // them, such as GEOSEARCHSTORE, and its math library rounds differently.
 func sameScore(t event.Type, a, b float64) bool {
-	const precision = 1e-13
 	fraction := a != math.Trunc(a) || b != math.Trunc(b)
-	return a == b || t == event.TypeZSet && fraction && math.Abs(a-b) <= precision*min(math.Abs(a), math.Abs(b))
+	return a == b || t == event.TypeZSet && fraction && closeFloats(a, b)
+}
+
+func closeFloats(a, b float64) bool {
+	const precision = 1e-13
+	return math.Abs(a-b) <= precision*min(math.Abs(a), math.Abs(b))
 }
 
 func equalStreams(a, b *rdb.Stream) bool {
