@@ -107,10 +107,10 @@ func startHAProxy(t *testing.T, clusters ...*processes.Cluster) string {
 	address := "127.0.0.1:" + strconv.Itoa(ports[0])
 	_, config, _ := strings.Cut(string(page), "    listen shop\n")
 	config, _, _ = strings.Cut(config, "      server ")
-	config = "listen shop\n" + strings.Replace(config, ":6379", address, 1)
+	config = "listen shop\n" + strings.NewReplacer(":6379", address, "/shop", "/default").Replace(config)
 	for _, c := range clusters {
 		for _, n := range c.Nodes {
-			config += fmt.Sprintf("server %s-%s %s\n", c.ClusterID, n.Name, n.Bound("default"))
+			config += fmt.Sprintf("server %s-%s %s port %d\n", c.ClusterID, n.Name, n.Bound("default"), n.Config.HTTPPort)
 		}
 	}
 	file := filepath.Join(t.TempDir(), "haproxy.cfg")
