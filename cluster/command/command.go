@@ -446,17 +446,44 @@ type Request struct {
 	Alone bool
 	// ReadStale lets any replica answer a read from its applied state.
 	ReadStale bool
-	// Published are the messages that scripts of the request have published. The front end sends them
-	// if the outcome is Answered.
-	Published []Publication
 	Scripting Scripting
 	// AsOf lets a replica answer a read that has reached a ReadPoint. It is the point's time.
-	AsOf    int64
+	AsOf int64
+	// Sender may be nil.
+	Sender Sender
+	Result
+}
+
+// Result is all that one attempt at a Request leaves, besides the bytes of its reply. Whoever gives an attempt up
+// replaces the whole Result, so that nothing of it reaches a client.
+type Result struct {
 	Outcome Outcome
 	// Leader is the raft id of the leader if the outcome is Elsewhere, or 0 if the replica knows
 	// none.
 	Leader uint64
+	// Published are the messages that scripts of the request have published. The front end sends them
+	// if the outcome is Answered.
+	Published []Publication
+	// Trace is set if Scripting.Mode asks for it and a script has called a command, or if Scripting.Caller has
+	// refused one.
+	Trace *Trace
+	// Unstored says that EVAL has run a script which the partition doesn't store.
+	Unstored bool
 }
+
+// Discard gives an attempt up, with its reply.
+func (r *Request) Discard(outcome Outcome) {
+	r.Reply.Buf, r.Result = r.Reply.Buf[:0], Result{Outcome: outcome}
+}
+
+// Sender is the client of a Request.
+type Sender interface {
+	// Killed reports whether CLIENT KILL has closed its connection. Any goroutine may call it.
+	Killed() bool
+}
+
+// Abandoned reports whether the request's client was killed.
+func (r *Request) Abandoned() bool { return r.Sender != nil && r.Sender.Killed() }
 
 // Writer names the client that has made one change of a key, if its Request has a Client.
 type Writer struct {

@@ -26,7 +26,7 @@ const (
 	errFunctionKeys    = "ERR Bad number of keys provided"
 	errScriptNegative  = "ERR Number of keys can't be negative"
 	errScriptFlushMode = "ERR SCRIPT FLUSH only support SYNC|ASYNC option"
-	errNotBusy         = "NOTBUSY No scripts in execution right now."
+	ErrNotBusy         = "NOTBUSY No scripts in execution right now."
 )
 
 const (
@@ -56,8 +56,7 @@ var scripts = append(evals(), &Spec{
 			Summary: "Forgets all scripts.", Since: "2.6.0", Group: "scripting", Complexity: "O(N), N being the number of scripts"},
 		{Name: "script|kill", Arity: 2, Flags: NoScript | AllowBusy, Scope: ScopeConnection, Categories: scriptCategories,
 			Tips:    []string{"request_policy:all_shards", "response_policy:one_succeeded"},
-			Refusal: errNotBusy,
-			Summary: "Refused: a script that runs for too long ends by itself.", Since: "2.6.0", Group: "scripting", Complexity: "O(1)"},
+			Summary: "Ends the namespace's long scripts and functions, which change nothing then.", Since: "2.6.0", Group: "scripting", Complexity: "O(1)"},
 		{Name: "script|load", Syntax: "script",
 			Arity: 3, Flags: NoScript | Stale | Write | MayWrite | Scripted, Scope: ScopeNamespace, Gather: GatherLeast, Run: runScriptLoad, Categories: scriptCategories,
 			Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},

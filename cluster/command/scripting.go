@@ -2,7 +2,7 @@ package command
 
 import "crypto/sha1"
 
-// Scripting is what the front end and a partition tell each other about the scripts of a Request. It is
+// Scripting is what the front end tells a partition about the scripts of a Request. It is
 // zero for nearly all requests. A leader of an earlier release ignores it, but refuses a request with a Caller.
 type Scripting struct {
 	Mode ScriptMode
@@ -10,9 +10,6 @@ type Scripting struct {
 	Shared *SharedLibraries
 	// Caller has the rights of the client's user. It is nil if the scripts may call every command.
 	Caller Caller
-	// Trace is set by the partition, if Mode asks for it and a script has called a command, or if Caller
-	// has refused one.
-	Trace *Trace
 }
 
 // Caller decides which commands a client's scripts may call.

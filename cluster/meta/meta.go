@@ -148,6 +148,8 @@ type Namespace struct {
 	// LeaderDCs are the data centres in which the leaders should be, separated by commas; "" means any. Earlier
 	// releases keep and ignore it.
 	LeaderDCs string `json:"LeaderDCs,omitempty"`
+	// MaxClients bounds the namespace's connections to each node, unless it is 0. Earlier releases keep and ignore it.
+	MaxClients int `json:"MaxClients,omitempty"`
 	// RetainSeconds and RetainBytes set how long, and how much per partition, the log is kept for
 	// consumers that haven't registered a position. 0 leaves it to the node.
 	RetainSeconds int64 `json:"RetainSeconds,omitempty"`
@@ -215,6 +217,8 @@ func (n *Namespace) Validate() error {
 		return fmt.Errorf("meta: namespace %s: it can't be database %d: want 0 to %d, and a name that says so, as jobs_db1 does", n.Name, n.Database, database.Count-1)
 	case !keyevent.Valid(n.NotifyEvents):
 		return fmt.Errorf("meta: namespace %s: keyspace notifications %.40q: want letters of %s", n.Name, n.NotifyEvents, keyevent.Letters)
+	case n.MaxClients < 0:
+		return fmt.Errorf("meta: namespace %s: max_clients %d: want 0 or more", n.Name, n.MaxClients)
 	case n.RetainSeconds < 0 || n.RetainBytes < 0:
 		return fmt.Errorf("meta: namespace %s: retention of %d s and %d bytes: want none below 0", n.Name, n.RetainSeconds, n.RetainBytes)
 	case n.TombstoneSeconds != 0 && (n.TombstoneSeconds < minTombstoneSeconds || n.TombstoneSeconds > maxTombstoneSeconds):

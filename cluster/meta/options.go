@@ -75,6 +75,8 @@ var Options = []Option{
 			"a closed one answers READONLY, and an old primary closes itself"},
 	{Name: "leader_dcs", Flag: "leader-dcs", field: func(ns *Namespace) any { return &ns.LeaderDCs },
 		Usage: "data centres in which the leaders should be, as in the nodes' tag dc_info: `DC[,…]`; empty for any"},
+	{Name: "max_clients", Flag: "max-clients", field: func(ns *Namespace) any { return &ns.MaxClients },
+		Usage: "the highest `NUMBER` of its connections to each node; with 0, only the node's limit applies"},
 	{Name: "tags", Flag: "tags",
 		Usage: "tags that a data node must have to hold replicas: `NAME[=VALUE],…`", field: func(ns *Namespace) any { return &ns.Tags }},
 	{Name: "retain_seconds", Aliases: []string{"retention"}, Flag: "retain-seconds",

@@ -53,12 +53,12 @@ func (eval *evaluator) untouched() bool {
 // request changes something, or needs more than keys, Answer returns false and leaves it as it was.
 func (e *Empty) Answer(at EmptyPartition, req *command.Request, now int64) bool {
 	run := &emptyRun{Empty: e, at: at, req: req, now: now}
-	run.tracer = tracer{of: &req.Scripting, used: new(traced)}
+	run.tracer = tracer{of: req, used: new(traced)}
 	before := len(req.Reply.Buf)
 	err := run.request()
 	if err != nil {
 		req.Reply.Rewind(before)
-		req.Scripting.Trace = nil
+		req.Result = command.Result{}
 	}
 	if errors.Is(err, command.ErrMemory) {
 		req.Reply.Error(err.Error())

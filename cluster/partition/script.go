@@ -25,6 +25,9 @@ type scripts struct {
 	sent    int              // bytes of the messages that it has published
 	ran     time.Duration    // all scripts so far
 	wrote   bool             // the running script has called a command that writes
+	flushed bool             // the request has flushed the scripts, whose rows are still there
+	long    string           // scriptTurns.long, if the request had a long script
+	tag     uint64           // for script.Kill; it never changes
 	page    command.Reply
 	cursors *laneCursors
 	tracer
@@ -44,10 +47,10 @@ var (
 
 // begin prepares the evaluation of a request, which may be a repeated one.
 func (s *scripts) begin(l *lane, req *command.Request) {
-	s.req, s.sent, req.Published = req, 0, nil
-	s.cursors = &l.cursors
+	s.req, s.sent, req.Result = req, 0, command.Result{}
+	s.cursors, s.flushed = &l.cursors, false
 	s.scriptLog = scriptLog{of: s.eval.wiring}
-	s.tracer, req.Scripting.Trace = tracer{of: &req.Scripting, used: &l.traced}, nil
+	s.tracer = tracer{of: req, used: &l.traced}
 	if memo := &s.eval.memo; memo.changed != nil {
 		memo.forgetLibraries()
 	}
@@ -71,19 +74,23 @@ func (s *scripts) Eval(c *command.Context, byName bool, keys, args [][]byte) err
 		reply.Error(problem)
 		return nil
 	}
-	return s.revertible(reply, func() error { return script.Eval(c, run, keys, args, s) })
+	return s.revertible(run.SHA, reply, func() error { return script.Eval(c, run, keys, args, s) })
 }
 
 // revertible runs a script, and reverts its changes if it exceeds its limits.
-func (s *scripts) revertible(reply *command.Reply, run func() error) error {
+func (s *scripts) revertible(name string, reply *command.Reply, run func() error) error {
 	eval, b := s.eval, s.eval.proposer.open
 	before, flushed, published := len(b.ev.Mutations), b.flushed, len(s.req.Published)
 	touched := eval.touches.savepoint(b)
 	s.declare(eval.ctx.Spec, eval.ctx.Args)
-	began := eval.opts.Clock()
+	eval.noteScript(name)
+	called, began := eval.ctx.Args[1], eval.opts.Clock()
 	s.wrote = false
 	err := run()
-	s.ran += eval.opts.Clock().Sub(began)
+	took := eval.opts.Clock().Sub(began)
+	if s.ran += took; took >= longCommand || script.TookTooLong(err) {
+		s.long = string(called)
+	}
 	switch {
 	case errors.Is(err, script.ErrLimit):
 		eval.rollback(b, before)
@@ -211,8 +218,9 @@ func (s *scripts) find(name []byte, byName bool) (run *script.Script, problem st
 	if !byName {
 		if run, problem = script.Compile(name); problem == "" {
 			s.remember(run)
+			err = s.noteUnstored(run)
 		}
-		return run, problem, nil
+		return run, problem, err
 	}
 	sha := script.LowerCase(name)
 	if run = s.eval.memo.scripts[string(sha)]; run != nil {
@@ -228,6 +236,17 @@ func (s *scripts) find(name []byte, byName bool) (run *script.Script, problem st
 	return run, problem, nil
 }
 
+// noteUnstored tells the front end if the partition has no row of a script.
+func (s *scripts) noteUnstored(run *script.Script) error {
+	if s.eval.memo.stored[run.SHA] {
+		return nil
+	}
+	_, stored, err := s.eval.applier.store.OwnValue(nil, event.OwnScript, []byte(run.SHA))
+	stored = stored && !s.flushed
+	s.eval.memo.stored[run.SHA], s.req.Unstored = stored, s.req.Unstored || !stored
+	return err
+}
+
 func (s *scripts) remember(run *script.Script) {
 	known := s.eval.memo.scripts
 	if known[run.SHA] != nil {
@@ -235,6 +254,7 @@ func (s *scripts) remember(run *script.Script) {
 	}
 	if len(known) == 0 || len(known) >= keptScripts || s.eval.memo.bodies > keptBodies {
 		clear(known)
+		clear(s.eval.memo.stored)
 		s.eval.memo.bodies = 0
 	}
 	known[run.SHA] = run
@@ -283,6 +303,7 @@ func (s *scripts) Exists(name []byte) (bool, error) {
 // they are removed.
 func (s *scripts) Flush(c *command.Context) error {
 	clear(s.eval.memo.scripts)
+	s.flushed = true
 	err := s.eval.applier.store.Own(event.OwnScript, func(id, _ []byte) bool {
 		s.change(string(id), "")
 		return true

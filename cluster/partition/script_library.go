@@ -39,7 +39,8 @@ func (s *scripts) Call(c *command.Context) error {
 		c.Reply.Error(problem)
 		return nil
 	}
-	return s.revertible(c.Reply, func() error { return all.Call(c, s) })
+	name := string(c.Args[1][:min(len(c.Args[1]), longKeyBytes)])
+	return s.revertible(name, c.Reply, func() error { return all.Call(c, s) })
 }
 
 // Function implements command.Scripts.

@@ -20,7 +20,7 @@ type traced struct{ commands, reads, denials int }
 
 // tracer records what the scripts of a request do, for MONITOR, CLIENT TRACKING and ACL LOG.
 type tracer struct {
-	of   *command.Scripting
+	of   *command.Request
 	used *traced
 	seen map[string]struct{} // keys that the front end knows of, or will from the trace
 }
@@ -34,7 +34,7 @@ func (t *tracer) trace() *command.Trace {
 
 // declare notes the keys of a script that is about to run. The front end tracks those already.
 func (t *tracer) declare(spec *command.Spec, args [][]byte) {
-	if t.of.Mode&command.TraceReads == 0 {
+	if t.of.Scripting.Mode&command.TraceReads == 0 {
 		return
 	}
 	if t.seen == nil {
@@ -48,10 +48,10 @@ func (t *tracer) declare(spec *command.Spec, args [][]byte) {
 
 // Refusal implements script.Host.
 func (t *tracer) Refusal(spec *command.Spec, args [][]byte, called bool) (problem string) {
-	if t.of.Caller == nil {
+	if t.of.Scripting.Caller == nil {
 		return ""
 	}
-	denial, problem := t.of.Caller.CheckCall(spec, args)
+	denial, problem := t.of.Scripting.Caller.CheckCall(spec, args)
 	if problem != "" && called {
 		if t.used.denials += len(denial.Object) + tracedOverhead; t.used.denials <= tracedDenials {
 			trace := t.trace()
@@ -63,7 +63,7 @@ func (t *tracer) Refusal(spec *command.Spec, args [][]byte, called bool) (proble
 
 // Trace implements script.Host.
 func (t *tracer) Trace(args [][]byte) {
-	if t.of.Mode&command.TraceCommands == 0 {
+	if t.of.Scripting.Mode&command.TraceCommands == 0 {
 		return
 	}
 	trace := t.trace()
@@ -80,7 +80,7 @@ func (t *tracer) Trace(args [][]byte) {
 
 // noteReads records the keys of a command if it only reads.
 func (t *tracer) noteReads(spec *command.Spec, args [][]byte) {
-	if t.of.Mode&command.TraceReads == 0 || spec.Flags&command.ReadOnly == 0 {
+	if t.of.Scripting.Mode&command.TraceReads == 0 || spec.Flags&command.ReadOnly == 0 {
 		return
 	}
 	eachKeyOf(spec, args, func(key []byte) bool {

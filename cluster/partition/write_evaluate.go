@@ -76,7 +76,7 @@ func (ld *leader) runLane(l *lane) {
 
 // admits reports whether a request may be evaluated now.
 func (ld *leader) admits(l *lane, req *command.Request) bool {
-	if ld.waitsForAll || l.waiting || l.loading() {
+	if ld.waitsForAll || l.waiting || l.loading() || ld.turns.holds(req) {
 		return false
 	}
 	flags := demands(req)
@@ -156,7 +156,7 @@ func (ld *leader) keyFree(key []byte) bool {
 func (ld *leader) keepWaiting(l *lane, req *command.Request) {
 	ld.waiting = append(ld.waiting, l)
 	flags := demands(req)
-	if l.loading() && !l.keepsRank(req) {
+	if l.loading() && !l.keepsRank(req) || ld.turns.holds(req) {
 		return
 	}
 	if flags&command.Barrier != 0 {
@@ -186,6 +186,9 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 	case l.task != nil:
 		ld.runTaskNow(l, req)
 		return
+	case req.Abandoned() && l.mayDrop(req):
+		l.refuse(req, killedText)
+		return
 	case ld.refuseAll(&req.Reply):
 		l.resolve(req, command.Answered)
 		return
@@ -212,6 +215,7 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 	ld.evaluator.walks.evaluating = true
 	ctx, err := ld.misses.evaluate(l, req, b)
 	ld.evaluator.walks.end()
+	ld.maybeYield()
 	emitted, dirty, own := len(b.ev.Mutations)-before, ld.evaluator.view.dirty, len(b.ev.Own)-own
 	if emitted == 0 {
 		b.whole, b.flushed = false, false
@@ -277,7 +281,6 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 func (ld *leader) failed(l *lane, req *command.Request, b *batch, before int, err error) {
 	req.Reply.Rewind(0)
 	if errors.Is(err, command.ErrMemory) {
-		req.Scripting.Trace = nil
 		l.refuse(req, err.Error())
 		return
 	}
@@ -291,7 +294,6 @@ func (ld *leader) unreadable(l *lane, req *command.Request, b *batch, before int
 	ld.evaluator.rollback(b, before)
 	req.Reply.Buf = req.Reply.Buf[:0]
 	if damaged := errors.Is(err, engine.ErrCorrupt); damaged && ld.NoteDamage(err) {
-		req.Published = nil
 		l.postpone(req)
 		l.fail(0)
 		return

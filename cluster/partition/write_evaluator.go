@@ -40,6 +40,7 @@ type memo struct {
 	mutated   bool                      // this leader has evaluated a mutation
 	oldValues *bool                     // whether a consumer wants old values; nil if that has to be read
 	scripts   map[string]*script.Script // the scripts that ran lately, by SHA-1
+	stored    map[string]bool           // whether one of them is known to have a row
 	bodies    int                       // their length together
 	libraries script.Libraries          // of functions; nil if they have to be read
 	former    script.Libraries          // those that the next reading can keep
@@ -49,12 +50,14 @@ type memo struct {
 	changed []string
 }
 
-func newMemo() memo { return memo{scripts: make(map[string]*script.Script)} }
+func newMemo() memo {
+	return memo{scripts: make(map[string]*script.Script), stored: make(map[string]bool)}
+}
 
 func newEvaluator(p *proposer) *evaluator {
 	eval := &evaluator{wiring: p.wiring, applier: p.applier, flights: p.flights, proposer: p, memo: newMemo()}
 	eval.view.eval, eval.tx.eval, eval.scripts.eval = eval, eval, eval
-	eval.whole.flightView = &eval.view
+	eval.whole.flightView, eval.scripts.tag = &eval.view, lastScriptTag.Add(1)
 	eval.wholeTx.batchTx, eval.wholeTx.view = &eval.tx, &eval.whole
 	eval.random.Seed(rand.Uint64(), rand.Uint64())
 	eval.watched.generation = watchedPerPartition(int(p.opts.Cut.Partitions))
@@ -102,7 +105,7 @@ func (eval *evaluator) evaluate(l *lane, req *command.Request, b *batch) (*comma
 		miss = err
 	}
 	if miss != nil {
-		err, l.resume, l.traced, req.Published, req.Scripting.Trace = miss, resume, traced, nil, nil
+		err, l.resume, l.traced, req.Result = miss, resume, traced, command.Result{}
 	}
 	if miss != nil || errors.Is(err, command.ErrMemory) {
 		if c.Forget(); len(b.ev.Mutations) > mutations {

@@ -64,21 +64,29 @@ func (l *lane) fail(leader uint64) {
 // request gets an error instead of the outcome Elsewhere, because its timeout is already running.
 func (l *lane) hasBlocked(req *command.Request) bool { return l.wait != nil && l.wait.req == req }
 
+const killedText = "ERR the client was killed; nothing was changed"
+
+// mayDrop reports whether the lane's next request can be left out. One that has begun has to finish, and one on the
+// whole namespace may have run in other partitions.
+func (l *lane) mayDrop(req *command.Request) bool {
+	return l.resume == nil && l.ahead == nil && !l.hasBlocked(req) && req.Spec.Scope != command.ScopeNamespace
+}
+
 func elsewhere(req *command.Request, leader uint64) {
-	req.Reply.Buf = req.Reply.Buf[:0]
-	req.Outcome, req.Leader = command.Elsewhere, leader
+	req.Discard(command.Elsewhere)
+	req.Leader = leader
 }
 
 // postpone makes an evaluated request the next one of its lane again.
 func (l *lane) postpone(req *command.Request) {
-	req.Reply.Buf = req.Reply.Buf[:0]
+	req.Discard(command.Pending)
 	l.next--
 	l.open--
 }
 
 // refuse answers a request with an error text.
 func (l *lane) refuse(req *command.Request, text string) {
-	req.Published = nil
+	req.Result = command.Result{}
 	req.Reply.Error(text)
 	l.resolve(req, command.Answered)
 }

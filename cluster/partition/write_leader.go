@@ -30,6 +30,7 @@ type tenure struct {
 	waitedFor   map[string]bool
 	waitsForAll bool
 	retry       bool // waiting lanes may be able to continue
+	turns       scriptTurns
 
 	blocked blocked
 	resumed []*lane // lanes that can continue after a wait

@@ -18,11 +18,13 @@ const (
 // LongCommand is a write whose evaluation has taken at least two seconds.
 type LongCommand struct {
 	Name, Key string
+	Script    string // its SHA-1, or the name of a function; "" for other commands
 	Took      time.Duration
 	Running   bool
 }
 
-// walks times the commands that walk over elements. Others read a bounded number of rows, and pay nothing for it.
+// walks times scripts, and the commands that walk over elements. Others read a bounded number of rows, and pay nothing
+// for it.
 type walks struct {
 	// The replica's goroutine owns these two. noted says that the current command is timed.
 	evaluating, noted bool
@@ -30,6 +32,7 @@ type walks struct {
 	mu      sync.Mutex
 	name    string
 	key     []byte
+	script  string
 	began   time.Time // zero between commands
 	last    LongCommand
 	lastEnd time.Time
@@ -51,6 +54,15 @@ func (eval *evaluator) noteWalk() {
 	}
 }
 
+// noteScript is noteWalk for a script.
+func (eval *evaluator) noteScript(name string) {
+	eval.noteWalk()
+	w := &eval.walks
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.name, w.script = eval.ctx.Spec.Name, name
+}
+
 // end ends the timing of the current command, if it has begun.
 func (w *walks) end() {
 	if w.evaluating = false; !w.noted {
@@ -59,9 +71,9 @@ func (w *walks) end() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if took := time.Since(w.began); took >= longCommand {
-		w.last, w.lastEnd = LongCommand{Name: w.name, Key: string(w.key), Took: took}, time.Now()
+		w.last, w.lastEnd = LongCommand{Name: w.name, Key: string(w.key), Script: w.script, Took: took}, time.Now()
 	}
-	w.noted, w.began = false, time.Time{}
+	w.noted, w.began, w.script = false, time.Time{}, ""
 }
 
 // LongCommand returns the long command that runs, or that has ended within the last minute. It never waits for
@@ -71,7 +83,7 @@ func (r *Replica) LongCommand() (c LongCommand, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if took := time.Since(w.began); !w.began.IsZero() && took >= longCommand {
-		return LongCommand{Name: w.name, Key: string(w.key), Took: took, Running: true}, true
+		return LongCommand{Name: w.name, Key: string(w.key), Script: w.script, Took: took, Running: true}, true
 	}
 	return w.last, time.Since(w.lastEnd) < longShownFor
 }

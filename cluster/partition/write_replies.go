@@ -77,7 +77,7 @@ func (rs *replies) resolveAnswers(b *batch, outcome command.Outcome) {
 			elsewhere(a.req, rs.leader)
 			a.lane.failed = true
 		case command.Unknown:
-			a.req.Reply.Buf = a.req.Reply.Buf[:0]
+			a.req.Discard(outcome)
 			a.req.Reply.Error(unknownText)
 		}
 		a.lane.resolve(a.req, outcome)

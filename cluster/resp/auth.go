@@ -29,6 +29,10 @@ func auth(who *session, r *command.Reply, args [][]byte) {
 		r.Error(wrongPass)
 		return
 	}
+	if who.surplus {
+		r.Error(tooManyClients)
+		return
+	}
 	r.OK()
 }
 
@@ -45,6 +49,9 @@ func hello(who *session, r *command.Reply, args [][]byte) {
 		return
 	case h.auth && !who.logIn(h.user, h.password):
 		r.Error(wrongPass)
+		return
+	case who.surplus:
+		r.Error(tooManyClients)
 		return
 	case who.strict && who.refusal != "" && (who.home == nil || who.home.Password == ""):
 		r.Error(who.passwordNeeded())

@@ -71,6 +71,8 @@ type Namespace struct {
 	RefuseCrossSlot bool
 	// Standalone refuses the commands of Redis Cluster, except on a cluster port.
 	Standalone bool
+	// MaxClients bounds its connections to this node, unless it is 0.
+	MaxClients int
 	// SDKRouting means that the SDK sends a table scan to all leaders (see scan_sdk.go).
 	SDKRouting bool
 	// ReadQuorum makes every read ask a quorum. The executors do that; the front end only reports

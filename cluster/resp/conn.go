@@ -98,6 +98,7 @@ func (c *conn) answer() bool {
 		c.working.Store(c.srv.holds.stamp())
 		more, err = c.parse()
 		c.round.finish()
+		c.round.spreadUnstored()
 		c.working.Store(0)
 		if err != nil {
 			c.protocolError(err)

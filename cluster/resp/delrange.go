@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/resp/cursors"
 	"github.com/zankv/zankv/cluster/resp/pubsub"
 )
 
@@ -66,17 +67,17 @@ func (s *Server) DeleteRange(ctx context.Context, ns *Namespace, r Range) (keys 
 		return 0, errors.New(rangeStopped)
 	}
 	defer s.group.Done()
-	return s.deleteRange(ctx, ns, r, func(int) bool { return true })
+	return s.deleteRange(ctx, ns, r, nil)
 }
 
-func (s *Server) deleteRange(ctx context.Context, ns *Namespace, r Range, covers func(int) bool) (int64, error) {
+func (s *Server) deleteRange(ctx context.Context, ns *Namespace, r Range, only cursors.Selection) (int64, error) {
 	first := command.RangeResult{Next: command.RemoveKeys, From: r.Start}
 	if r.DryRun {
 		first.Next = command.CountKeys
 	}
 	var left []*rangePart
 	for p := range ns.Partitions {
-		if covers(p) {
+		if only.Has(p) {
 			left = append(left, &rangePart{partition: p, last: first})
 		}
 	}
@@ -160,7 +161,11 @@ func (c *conn) delPrefix(args [][]byte) (problem string) {
 	c.flush()
 	who := &c.session
 	c.round.wrote = who.ns
-	keys, err := c.srv.deleteRange(context.Background(), who.ns, Range{Start: start, End: end}, who.covers)
+	only, problem := who.covered(true)
+	if problem != "" {
+		return problem
+	}
+	keys, err := c.srv.deleteRange(context.Background(), who.ns, Range{Start: start, End: end}, only)
 	switch {
 	case err != nil && keys > 0:
 		return fmt.Sprintf(rangeBegun, err, keys)

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/resp/cursors"
 )
 
 // command runs one command or adds it to its lanes.
@@ -50,6 +51,7 @@ func (c *conn) command(args [][]byte) {
 		c.meter.timed(spec, args, c.replies.last(), c.replies.failed)
 	}
 	c.replies.endCommand()
+	c.closing = c.closing || c.session.surplus
 	c.leaveStandIn()
 	c.endCaching(args)
 	c.deliverPushes()
@@ -95,7 +97,6 @@ func (c *conn) keyed(spec *command.Spec, args [][]byte, stale bool) (problem str
 		}
 		if problem == "" {
 			c.noteSpanning(&t, spec, args, &keys)
-			c.round.spreadScript(t.ns, spec, args)
 			c.round.single(&t, spec, args, false)
 		}
 		return problem
@@ -114,7 +115,6 @@ func (c *conn) keyed(spec *command.Spec, args [][]byte, stale bool) (problem str
 		if problem := c.prepareScript(t.ns, spec, args); problem != "" {
 			return problem
 		}
-		c.round.spreadScript(t.ns, spec, args)
 		stale = false // only a leader runs scripts
 	}
 	if stale {
@@ -177,8 +177,15 @@ func (c *conn) whole(spec *command.Spec, args [][]byte) (problem string) {
 	case spec.Gather == command.GatherOwn:
 		return own[spec](&c.round, spec, args)
 	case spec.Name == "script|flush":
-		c.srv.sent.forget()
-	case isFlush(spec):
+		c.session.sentTo(c.session.ns).forget()
+	}
+	var only cursors.Selection
+	if !sameAtEveryNode(spec) {
+		if only, problem = c.session.covered(spec.Flags&command.Write != 0); problem != "" {
+			return problem
+		}
+	}
+	if isFlush(spec) {
 		problem := c.round.dropIndexesForFlush(spec, args)
 		c.session.recordFlush(spec, args, problem)
 		if problem != "" {
@@ -186,8 +193,8 @@ func (c *conn) whole(spec *command.Spec, args [][]byte) (problem string) {
 		}
 	}
 	c.round.scripts.shared.current = false // the command may change libraries
-	if c.session.kind == ClusterPort && sameAtEveryNode(spec) {
-		c.round.relayToAll(spec, args)
+	if c.session.kind == ClusterPort {
+		c.round.relayTo(only, spec, args)
 	} else {
 		c.round.scatterAll(spec, args)
 	}

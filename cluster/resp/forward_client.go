@@ -453,7 +453,12 @@ func (fl *flight) answer(a *forwardpb.Answer) {
 	}
 	for _, t := range a.Traces {
 		if int(t.Command) < len(calls) {
-			calls[t.Command].Scripting.Trace = decodeTrace(t)
+			calls[t.Command].Trace = decodeTrace(t)
+		}
+	}
+	for _, i := range a.Unstored {
+		if int(i) < len(calls) {
+			calls[i].Unstored = true
 		}
 	}
 	for _, p := range a.Published {

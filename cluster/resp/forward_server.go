@@ -56,8 +56,9 @@ type servedStream struct {
 		waits   map[uint64]*waiting
 		closing bool // the server closes: no further lane is run
 	}
-	room chan struct{} // signals that unsent has shrunk
-	last chan struct{} // closed when no further answer will come
+	killed killedLanes
+	room   chan struct{} // signals that unsent has shrunk
+	last   chan struct{} // closed when no further answer will come
 }
 
 // waiting is a blocking command that isn't answered yet.
@@ -344,6 +345,10 @@ func (v *servedStream) runRequests(
 		v.queueAnswer(queuedAnswer{answerOf(l.Id, exec, reqs, large), true, account})
 		return
 	}
+	sender := &remoteSender{&v.killed, l.Id}
+	for _, req := range left {
+		req.Sender = sender
+	}
 	v.held.Add(1)
 	exec.Submit(left, func() {
 		v.queueAnswer(queuedAnswer{answerOf(l.Id, exec, reqs, large), true, account})
@@ -412,7 +417,7 @@ func (v *servedStream) endWait(id uint64, exec Executor, reqs []*command.Request
 	v.queueAnswer(queuedAnswer{answerOf(id, exec, reqs, make([]bool, len(reqs))), false, reqs[0].Reply.Account})
 }
 
-// cancel ends a blocking command's wait, if it hasn't ended already.
+// cancel ends a blocking command's wait, if it hasn't ended already, or keeps another lane from running.
 func (v *servedStream) cancel(c *forwardpb.Cancel) {
 	v.mu.Lock()
 	w := v.mu.waits[c.Id]
@@ -420,6 +425,8 @@ func (v *servedStream) cancel(c *forwardpb.Cancel) {
 	how := command.UnblockHow(c.How)
 	if w != nil && c.How <= uint32(command.UnblockError) && how >= command.UnblockGone {
 		w.exec.Unblock(w.req, how)
+	} else if how == command.UnblockGone {
+		v.killed.add(c.Id)
 	}
 }
 
@@ -453,8 +460,11 @@ func answerOf(id uint64, exec Executor, reqs []*command.Request, large []bool) *
 		if i > 0 {
 			a.Replies = append(a.Replies, r.Reply.Buf...)
 		}
-		if t := r.Scripting.Trace; t != nil {
+		if t := r.Trace; t != nil {
 			a.Traces = append(a.Traces, encodeTrace(i, t))
+		}
+		if r.Unstored {
+			a.Unstored = append(a.Unstored, uint32(i))
 		}
 		for _, p := range r.Published {
 			a.Published = append(a.Published, &forwardpb.Published{Command: uint32(i), Sharded: p.Sharded, Channel: p.Channel, Message: p.Message})

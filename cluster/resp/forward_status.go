@@ -94,5 +94,7 @@ func (s *Server) status(req *forwardpb.StatusRequest) *forwardpb.Statuses {
 		}
 		replicas[number] = r
 	}
-	return &forwardpb.Statuses{Replicas: replicas, Cursor: askedCursor(s.cursors, req)}
+	return &forwardpb.Statuses{
+		Replicas: replicas, Cursor: askedCursor(s.cursors, req), Killed: req.KillScripts && s.killScripts(req.Namespace),
+	}
 }

@@ -81,21 +81,16 @@ func (rd *round) scatterAll(spec *command.Spec, args [][]byte) {
 	for _, part := range all.parts {
 		rd.start(part)
 	}
-	if len(all.parts) == 0 {
-		gather(all)
-	}
 	// a large reply is left to finish, which reserves its memory from the budget
 	if spec.Gather != command.GatherConcat {
 		rd.emitEarly(all)
 	}
 }
 
-// copyToAll makes one part of a call for each partition that the session's commands on the namespace cover.
+// copyToAll makes one part of a call for each partition.
 func (rd *round) copyToAll(all *call, ns *Namespace, args [][]byte) {
 	for p := range ns.Partitions {
-		if rd.session.covers(p) {
-			rd.newPart(all, ns, p, false, false).Args = args
-		}
+		rd.newPart(all, ns, p, false, false).Args = args
 	}
 }
 

@@ -19,7 +19,7 @@ var (
 var (
 	sessionAnswers = map[string]func(who *session, r *command.Reply, args [][]byte){
 		"echo": echo, "time": serverTime, "command": describe, "info": info, "role": role, "acl|whoami": aclWhoAmI, "module|list": moduleList,
-		"acl|cat": aclCat, "acl|genpass": aclGenPass,
+		"script|kill": scriptKill, "function|kill": scriptKill, "acl|cat": aclCat, "acl|genpass": aclGenPass,
 		"readonly": inCluster(setReadonly), "readwrite": inCluster(setReadonly),
 		"client|id": clientID, "client|getname": clientGetName, "client|setname": clientSetName, "client|setinfo": clientSetInfo,
 		"client|capa":     func(_ *session, r *command.Reply, _ [][]byte) { r.OK() },

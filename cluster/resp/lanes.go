@@ -213,7 +213,7 @@ func (ls *lanes) start(l *lane) bool {
 	l.jammed = false
 	l.reqs = l.reqs[:0]
 	for _, k := range l.calls {
-		k.Outcome = command.Pending
+		k.Result = command.Result{}
 		l.reqs = append(l.reqs, &k.Request)
 	}
 	switch {
@@ -255,9 +255,8 @@ func stale(l *lane) bool {
 // refuse answers a whole lane with errors.
 func refuse(l *lane, text func(*call) string) {
 	for _, k := range l.calls {
-		k.Reply.Buf = k.Reply.Buf[:0]
+		k.Discard(command.Answered)
 		k.Reply.Error(text(k))
-		k.Outcome = command.Answered
 	}
 }
 
@@ -269,7 +268,7 @@ func (ls *lanes) settle(l *lane) bool {
 		case command.Answered, command.Unknown:
 			if ls.wait != nil && string(k.Reply.Buf) == forcedOut {
 				// The command changed nothing, and prepareAttempt gives the new leader the time left.
-				k.Reply.Buf, k.Outcome = k.Reply.Buf[:0], command.Elsewhere
+				k.Discard(command.Elsewhere)
 				left = append(left, k)
 				continue
 			}
@@ -281,7 +280,7 @@ func (ls *lanes) settle(l *lane) bool {
 				k.Reply.Error(closedRefusal(ls.replica, k))
 			}
 		case command.Elsewhere:
-			k.Reply.Buf = k.Reply.Buf[:0]
+			k.Discard(command.Elsewhere)
 			left = append(left, k)
 		default:
 			k.Reply.Buf = k.Reply.Buf[:0]

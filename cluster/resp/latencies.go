@@ -22,18 +22,24 @@ type Latency struct {
 func (s *Server) Latencies() map[string]Latency {
 	all := make(map[string]Latency)
 	for spec, of := range s.stats.specs {
-		counts, total := of.times.counts()
-		if total == 0 {
-			continue
+		if l := of.latency(); l.Count > 0 {
+			all[spec.Name] = l
 		}
-		l := Latency{Count: total, Total: time.Duration(of.nanos.Load()), Below: make(map[float64]uint64)}
-		sum := uint64(0)
-		for i, n := range counts[:lastBound+1] {
-			if sum += n; i >= firstBound && i%4 == 0 {
-				l.Below[float64(bucketEnd(i))/1e9] = sum
-			}
-		}
-		all[spec.Name] = l
 	}
 	return all
+}
+
+func (s *specStats) latency() Latency {
+	counts, total := s.times.counts()
+	if total == 0 {
+		return Latency{}
+	}
+	l := Latency{Count: total, Total: time.Duration(s.nanos.Load()), Below: make(map[float64]uint64)}
+	sum := uint64(0)
+	for i, n := range counts[:lastBound+1] {
+		if sum += n; i >= firstBound && i%4 == 0 {
+			l.Below[float64(bucketEnd(i))/1e9] = sum
+		}
+	}
+	return l
 }

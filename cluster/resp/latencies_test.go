@@ -11,7 +11,7 @@ func TestLatencies(t *testing.T) {
 	s := new(Server)
 	s.stats.init()
 	s.slowFrom.Store(int64(time.Hour))
-	m := meter{srv: s}
+	m := meter{srv: s, session: &session{tenant: new(tenant)}}
 	for _, d := range []time.Duration{0, 16383, 16384, time.Millisecond, time.Minute} {
 		m.note(command.Lookup([]byte("set")), int64(d), nil, false)
 	}

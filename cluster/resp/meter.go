@@ -40,12 +40,12 @@ type connCounts struct{ commands, in, out uint64 }
 // tally sums up consecutive calls of one command, so that the shared counters are updated once for
 // all of them.
 type tally struct {
-	spec         *command.Spec
-	stats        *specStats
-	nanos, timed uint64
-	bucket       int
-	inBucket     uint64
-	failing      uint64
+	spec          *command.Spec
+	stats, tenant *specStats
+	nanos, timed  uint64
+	bucket        int
+	inBucket      uint64
+	failing       uint64
 }
 
 // publish lets CLIENT LIST show the current command.
@@ -60,6 +60,7 @@ func (m *meter) account() {
 	}
 	m.tally.flush()
 	m.srv.stats.add(&m.counts)
+	m.session.tenant.stats.calls.Add(m.counts.commands)
 	m.commands.Add(m.counts.commands)
 	m.counts = connCounts{}
 }
@@ -96,7 +97,7 @@ func (m *meter) noteCall(k *call, now int64) {
 	}
 	failed := len(k.Reply.Buf) > 0 && k.Reply.Buf[0] == '-'
 	if failed {
-		m.srv.stats.errors.add(k.Reply.Buf)
+		m.session.countError(k.Reply.Buf)
 	}
 	m.note(k.Spec, now-k.begun, k.Args, failed)
 	k.begun = -1
@@ -104,9 +105,9 @@ func (m *meter) noteCall(k *call, now int64) {
 
 func (m *meter) note(spec *command.Spec, ns int64, args [][]byte, failed bool) {
 	t := &m.tally
-	if spec != t.spec {
+	if tenant := &m.session.tenant.stats; spec != t.spec || tenant != t.tenant {
 		t.flush()
-		t.spec, t.stats = spec, m.srv.stats.specs[spec]
+		t.spec, t.stats, t.tenant = spec, m.srv.stats.specs[spec], tenant
 	}
 	if failed {
 		t.failing++
@@ -129,6 +130,7 @@ func (m *meter) note(spec *command.Spec, ns int64, args [][]byte, failed bool) {
 func (t *tally) flush() {
 	if t.timed > 0 {
 		t.stats.nanos.Add(t.nanos)
+		t.tenant.nanos.Add(t.nanos)
 		t.stats.timed.Add(t.timed)
 		t.nanos, t.timed = 0, 0
 		t.flushBucket()
@@ -142,6 +144,7 @@ func (t *tally) flush() {
 func (t *tally) flushBucket() {
 	if t.inBucket > 0 {
 		t.stats.times[t.bucket].Add(t.inBucket)
+		t.tenant.times[t.bucket].Add(t.inBucket)
 		t.inBucket = 0
 	}
 }

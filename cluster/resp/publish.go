@@ -28,7 +28,10 @@ func publish(sharded bool) func(c *conn, args [][]byte) (problem string) {
 // publish sends the messages of a call that has its outcome: those of its scripts, or that of PUBLISH,
 // which gets its reply here. It also passes on the trace of its scripts.
 func (rd *round) publish(k *call) {
-	if k.Scripting.Trace != nil && rd.scripts.c != nil {
+	if k.Unstored {
+		rd.noteUnstored(k)
+	}
+	if k.Trace != nil && rd.scripts.c != nil {
 		rd.scripts.c.followTrace(k)
 	}
 	if k.Outcome != command.Answered || len(k.Published) == 0 {

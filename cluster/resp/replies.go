@@ -54,7 +54,7 @@ func (q *replies) reset() {
 			k.args = nil
 		}
 		k.Args, k.ns, k.rest = nil, nil, nil
-		k.Queue, k.Watched, k.Published, k.Scripting = nil, nil, nil, command.Scripting{}
+		k.Queue, k.Watched, k.Published, k.Trace, k.Scripting = nil, nil, nil, nil, command.Scripting{}
 		q.pooled += k.reweigh()
 	}
 	if len(q.calls) > roundLimit {
@@ -137,7 +137,7 @@ func (q *replies) end(r *command.Reply) {
 	}
 	if len(r.Buf) > from && r.Buf[from] == '-' {
 		q.failed = true
-		q.session.srv.stats.errors.add(r.Buf[from:])
+		q.session.countError(r.Buf[from:])
 	}
 	switch {
 	case r != &q.immed.Reply:
@@ -191,7 +191,7 @@ func (q *replies) newCall() *call {
 	buf := k.Reply.Buf[:0]
 	*k = call{parts: k.parts[:0], order: k.order[:0], args: k.args[:0], weight: k.weight}
 	k.Reply.Buf, k.Reply.RESP3, k.Client = buf, q.session.mu.resp3, q.session.noLoop
-	k.Reply.Account = &q.out.account
+	k.Reply.Account, k.Sender = &q.out.account, q.session
 	return k
 }
 

@@ -121,7 +121,7 @@ func (c *conn) permitItem(it *queuedCommand) (problem string) {
 
 // logScriptDenials adds to ACL LOG what the leader has refused to the scripts of a call.
 func (c *conn) logScriptDenials(k *call) {
-	for _, d := range k.Scripting.Trace.Denied {
+	for _, d := range k.Trace.Denied {
 		if reason := acl.Reason(d.Reason); missingRights[reason] != "" {
 			c.logDenial(c.session.home, reason, inScript, d.Object)
 		}

@@ -174,11 +174,24 @@ func (rd *round) start(k *call) {
 // ask runs one command on one partition, after all earlier commands of the connection, and waits
 // for the reply. The reply is valid until the next command.
 func (rd *round) ask(partition int, spec *command.Spec, args [][]byte) []byte {
+	return rd.askCall(rd.soleCall(partition, spec, args))
+}
+
+// askCovered is ask for a part of a command on the namespace. A cluster port forwards it, because the client can't
+// follow a MOVED for one part.
+func (rd *round) askCovered(partition int, spec *command.Spec, args [][]byte) []byte {
+	k := rd.soleCall(partition, spec, args)
+	rd.lanes.relay = rd.lanes.cluster
+	return rd.askCall(k)
+}
+
+// soleCall ends the round, and returns a call for the next one.
+func (rd *round) soleCall(partition int, spec *command.Spec, args [][]byte) *call {
 	rd.finish()
 	k := rd.replies.newCall()
 	k.Spec, k.Args, k.ReadStale = spec, args, rd.session.readonly
 	k.ns, k.partition = rd.session.ns, partition
-	return rd.askCall(k)
+	return k
 }
 
 // askCall runs a call that is the only one of its round, like ask.

@@ -16,7 +16,7 @@ func scan(rd *round, spec *command.Spec, args [][]byte) (problem string) {
 	if problem != "" {
 		return problem
 	}
-	for !rd.session.covers(at.Partition) {
+	for !at.Only.Has(at.Partition) {
 		at.Partition, at.From = at.Partition+1, nil
 		if at.Partition == rd.session.ns.Partitions {
 			answerScan(rd.replies, 0, []byte("*0\r\n"))
@@ -24,7 +24,7 @@ func scan(rd *round, spec *command.Spec, args [][]byte) (problem string) {
 		}
 	}
 	line := append([][]byte{args[0], at.From}, args[2:]...)
-	answerPage(rd.replies, at, rd.session.ns, rd.ask(at.Partition, spec, line))
+	answerPage(rd.replies, at, rd.session.ns, rd.askCovered(at.Partition, spec, line))
 	return ""
 }
 
@@ -41,12 +41,17 @@ func scanFrom(who *session, args [][]byte) (at *cursors.Cursor, problem string) 
 		return nil, noNamespace
 	}
 	var node []byte
-	if who.kind == ClusterPort { // the scan covers the partitions that this node leads, so no other can continue it
+	if who.kind == ClusterPort { // the scan covers this node's partitions, so no other can continue it
 		node = strconv.AppendUint(nil, who.srv.opt.NodeID, 10)
 	}
 	at, problem = resumed(who, id, "scan", node)
-	if problem == "" && at.Partitions != who.ns.Partitions { // after a growth it begins again: SCAN may repeat keys
+	switch {
+	case problem != "" || at.Partitions == who.ns.Partitions:
+	case at.Only != nil: // a growth has moved its keys to other nodes
+		problem = command.UnknownCursor(id)
+	default: // after a growth it begins again: SCAN may repeat keys
 		*at = cursors.Cursor{Subject: at.Subject, Partitions: who.ns.Partitions}
+		at.Only, problem = who.covered(false)
 	}
 	return at, problem
 }
@@ -107,12 +112,16 @@ func splitScan(b []byte) (next, keys []byte, ok bool) {
 // randomKey asks the partitions in random order until one has a key. So keys in partitions with few
 // keys are more likely.
 func randomKey(rd *round, spec *command.Spec, args [][]byte) (problem string) {
+	only, problem := rd.session.covered(false)
+	if problem != "" {
+		return problem
+	}
 	var reply []byte
 	for _, p := range mathrand.Perm(rd.session.ns.Partitions) {
-		if !rd.session.covers(p) {
+		if !only.Has(p) {
 			continue
 		}
-		reply = rd.ask(p, spec, args)
+		reply = rd.askCovered(p, spec, args)
 		if !isNull(reply) {
 			break
 		}

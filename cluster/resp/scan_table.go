@@ -155,8 +155,12 @@ func (s *tableScan) choosePartitions(who *session, text []byte) (problem string)
 		}
 		return ""
 	}
+	only, problem := who.covered(false)
+	if problem != "" {
+		return problem
+	}
 	for p := range s.ns.Partitions {
-		if who.covers(p) {
+		if only.Has(p) {
 			s.at = append(s.at, partitionCursor{partition: p})
 		}
 	}

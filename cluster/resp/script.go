@@ -1,8 +1,6 @@
 package resp
 
 import (
-	"sync"
-
 	"github.com/zankv/zankv/cluster/command"
 )
 
@@ -25,7 +23,7 @@ func (rt *router) scriptTarget() (t target, problem string) {
 		return t, noNamespace
 	}
 	for p := range t.ns.Partitions {
-		if rt.session.covers(p) {
+		if rt.session.leads(p) {
 			t.partition = p
 			break
 		}
@@ -54,88 +52,10 @@ func (tx *transaction) placeScripts() {
 	}
 }
 
-// sentScripts are the scripts that clients of this node have sent with EVAL. EVALSHA may name
-// them on any connection and for any key, so all partitions have to know them.
-type sentScripts struct {
-	sync.Mutex
-	known map[string]struct{} // by namespace and body
-	bytes int
-}
-
-// Limits of sentScripts. Programs that write a new script for each call reach them. Their scripts
-// are then known only to the partitions that run them.
-const (
-	maxSentScripts = 1000
-	maxSentBytes   = 8 << 20
-)
-
-// first reports whether a script is new here, and notes it.
-func (s *sentScripts) first(namespace string, body []byte) bool {
-	key := make([]byte, 0, 512)
-	key = append(append(append(key, namespace...), 0), body...)
-	s.Lock()
-	defer s.Unlock()
-	if _, known := s.known[string(key)]; known || len(s.known) >= maxSentScripts || s.bytes+len(key) > maxSentBytes {
-		return false
-	}
-	if s.known == nil {
-		s.known = make(map[string]struct{})
-	}
-	s.known[string(key)] = struct{}{}
-	s.bytes += len(key)
-	return true
-}
-
-func (s *sentScripts) forget() {
-	s.Lock()
-	defer s.Unlock()
-	s.known, s.bytes = nil, 0
-}
-
-var scriptLoad = command.Lookup([]byte("script")).Subcommand([]byte("load"))
-
-// spreadScript loads the script of an EVAL into all partitions of all databases, if this node hasn't
-// seen it before. If that fails, EVALSHA may answer NOSCRIPT, for which clients are prepared.
-func (rd *round) spreadScript(ns *Namespace, spec *command.Spec, args [][]byte) {
-	if spec.Name != "eval" && spec.Name != "eval_ro" || !rd.srv.sent.first(ns.home(), args[1]) {
-		return
-	}
-	rd.finish()
-	whole := rd.replies.newCall()
-	whole.Spec, whole.Args = scriptLoad, [][]byte{[]byte("script"), []byte("load"), args[1]}
-	all := []*Namespace{ns}
-	if rd.session.kind != ClusterPort {
-		all = rd.srv.allDatabases(ns)
-	}
-	for _, db := range all {
-		if db.standIn == nil { // it borrows the script from its home
-			rd.copyToAll(whole, db, whole.Args)
-		}
-	}
-	for _, part := range whole.parts {
-		rd.start(part)
-	}
-	rd.lanes.run()
-	rd.end(0)
-}
-
 // sameAtEveryNode reports whether a command on the namespace covers all partitions on a cluster port
 // too. Cluster clients send SCRIPT to every node, also to one that leads nothing, and leaders may
 // move between two of these calls. Commands that change libraries are left out: FUNCTION LOAD would
 // fail at the second node.
 func sameAtEveryNode(spec *command.Spec) bool {
 	return spec.Flags&command.Scripted != 0 && (spec.Flags&command.Write == 0 || isScriptCommand(spec))
-}
-
-// relayToAll runs a command at the leaders of all partitions, in a round of its own.
-func (rd *round) relayToAll(spec *command.Spec, args [][]byte) {
-	rd.finish()
-	all := rd.newWhole(spec, args)
-	for p := range rd.session.ns.Partitions {
-		part := rd.newPart(all, rd.session.ns, p, false, false)
-		part.Args = args
-		rd.start(part)
-	}
-	rd.lanes.relay = true
-	rd.finish()
 }

@@ -91,7 +91,7 @@ func (rd *round) forDatabases(spec *command.Spec, args [][]byte) []byte {
 		return rd.askEach(all[:1], spec, args, 0)[0]
 	case isScriptCommand(spec):
 		if spec != scriptLoad {
-			rd.srv.sent.forget()
+			who.sentTo(home).forget()
 		}
 		replies := rd.askEach(all, spec, args, 0)
 		for i, reply := range replies {
@@ -167,6 +167,11 @@ func isAboutNames(reply []byte) bool {
 // database's reply. If the partitions differ, that is an error or the longest reply.
 func (rd *round) askEach(all []*Namespace, spec *command.Spec, args [][]byte, mode command.ScriptMode) [][]byte {
 	rd.finish()
+	return rd.runInEach(all, spec, args, mode)
+}
+
+// runInEach is askEach for an empty round.
+func (rd *round) runInEach(all []*Namespace, spec *command.Spec, args [][]byte, mode command.ScriptMode) [][]byte {
 	wholes := make([]*call, len(all))
 	for i, ns := range all {
 		wholes[i] = rd.replies.newCall()

@@ -19,6 +19,8 @@ type roundScripts struct {
 	user   *acl.User          // of all scripts of this round; nil if they may do everything
 	shown  bool               // a script of this round has its commands traced
 	shared borrowed
+	// unstored is the namespace of a call with Result.Unstored, or nil.
+	unstored *Namespace
 }
 
 // runsScript reports whether a command is EVAL, FCALL or one of their variants.
@@ -45,6 +47,7 @@ func (c *conn) prepareScript(ns *Namespace, spec *command.Spec, args [][]byte) (
 	if m != nil && !m.bcast && (!m.optIn || caching) && (!m.optOut || !caching) {
 		s.mode |= command.TraceReads
 	}
+	c.round.spreadScripts(ns, spec, args)
 	return c.round.borrow(ns, spec, args)
 }
 
@@ -69,7 +72,7 @@ func (rd *round) attachScriptOptions(k *call) {
 
 // followTrace acts on the trace of a call whose reply is about to be written.
 func (c *conn) followTrace(k *call) {
-	trace := k.Scripting.Trace
+	trace := k.Trace
 	c.logScriptDenials(k)
 	for _, args := range trace.Commands {
 		showMonitors(c, k.ns.Database, "lua", args)

@@ -42,7 +42,7 @@ type Server struct {
 	lasting   atomic.Int64     // see keep
 	reserve   func(int64) bool // the method budget.reserve, bound once
 	cursors   *cursors.Table
-	sent      sentScripts
+	tenants   tenants
 	loans     loans
 	saves     saves
 	scanJobs  atomic.Int64 // running scans of tables
@@ -107,6 +107,7 @@ func New(opt Options) (*Server, error) {
 	s.paused.changed, s.holds.srv, s.contact.srv = make(chan struct{}), s, s
 	s.cursors = cursors.New(opt.NodeID, s.tableBytes())
 	s.tracked.most = s.tableBytes()
+	s.tenants.srv, s.tenants.mu.byName = s, make(map[string]*tenant)
 	s.mu.conns = make(map[uint64]*conn)
 	s.mu.listeners = make(map[net.Listener]struct{})
 	s.mu.ports = make(map[PortKind]int)
@@ -187,10 +188,9 @@ func (s *Server) unlisten(ln net.Listener) {
 func (s *Server) accept(nc net.Conn, kind PortKind, namespace string) {
 	c := newConn(s, nc, kind, namespace)
 	s.mu.Lock()
-	full := int64(len(s.mu.conns)) >= s.settings.maxClients.Load()
-	if s.stopping.Load() || full {
+	if stops := s.stopping.Load(); stops || !s.tenants.admit(&c.session, namespace) {
 		s.mu.Unlock()
-		s.turnAway(nc, full)
+		s.turnAway(nc, !stops)
 		return
 	}
 	c.session.id = s.lastID.Add(1)
@@ -208,10 +208,9 @@ func (s *Server) turnAway(nc net.Conn, full bool) {
 		nc.Close()
 		return
 	}
-	s.stats.rejected.Add(1)
 	tell := func(within time.Duration) {
 		nc.SetDeadline(s.now().Add(within))
-		nc.Write([]byte("-ERR max number of clients reached\r\n"))
+		nc.Write([]byte("-" + tooManyClients + "\r\n"))
 		nc.Close()
 	}
 	if _, waits := nc.(*secure.Conn); !waits {
@@ -233,6 +232,7 @@ func (s *Server) turnAway(nc net.Conn, full bool) {
 func (s *Server) forget(c *conn) {
 	s.mu.Lock()
 	delete(s.mu.conns, c.session.id)
+	s.tenants.leave(&c.session)
 	s.mu.Unlock()
 }
 
@@ -286,6 +286,7 @@ func (s *Server) sweep(tick int64) {
 			c.nc.Close()
 		case since > 0 && tick-max(since, c.in.backlog.progress.Load()) > stuck:
 			s.stats.stuck.Add(1)
+			s.tenants.noteRefusal(&c.session, unreadReplies)
 			c.nc.SetDeadline(longAgo)
 		case since > 0 && tick-since > 1:
 			c.in.backlog.start()

@@ -37,6 +37,10 @@ type session struct {
 	loginFailed  func(ns *Namespace, user string)
 	changesUsers atomic.Bool // ACL SETUSER or ACL DELUSER is running
 
+	tenant    *tenant     // nil if the session has no connection of its own; written under tenants.mu
+	surplus   bool        // the namespace that it has named has no room for it
+	abandoned atomic.Bool // another client has killed it
+
 	// needsMaster says that this round had a command that is of no use in a standby; dismissMisled clears it.
 	needsMaster bool
 
@@ -119,6 +123,7 @@ func (s *session) bind(home string, number int, authed bool) {
 	}
 	s.mu.Unlock()
 	s.password = nil
+	s.join(home)
 	s.lookUp()
 }
 
@@ -146,16 +151,6 @@ func (s *session) passwordNeeded() string {
 	return "DENIED " + s.refusal
 }
 
-// covers reports whether commands on the whole namespace include a partition. On a cluster port
-// they include only partitions led by this node.
-func (s *session) covers(partition int) bool {
-	if s.kind != ClusterPort {
-		return true
-	}
-	exec := s.srv.backend.Executor(s.ns, partition)
-	return exec != nil && exec.Leading()
-}
-
 // namespace looks up the namespace in a key's prefix.
 func (s *session) namespace(name, cmd, key []byte) (*Namespace, string) {
 	if string(name) != s.prefix {
@@ -167,6 +162,11 @@ func (s *session) namespace(name, cmd, key []byte) (*Namespace, string) {
 	}
 	if problem := s.keysRefusal(ns); problem != "" {
 		return nil, problem
+	}
+	if s.tenant != nil && s.tenant.name == "" {
+		if s.join(ns.home()); s.surplus {
+			return nil, tooManyClients
+		}
 	}
 	if !slices.Contains(s.mu.named, ns.Name) {
 		s.mu.Lock()

@@ -47,7 +47,7 @@ func (ls *lanes) refuseFenced(l *lane) {
 		if !k.needsOpen() {
 			return false
 		}
-		k.Reply.Buf, k.Outcome = k.Reply.Buf[:0], command.Answered
+		k.Discard(command.Answered)
 		k.Reply.Error(closedRefusal(ls.replica, k))
 		return true
 	})

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"runtime/cgo"
 	"runtime/debug"
+	"time"
 	"unsafe"
 
 	"github.com/zankv/zankv/cluster/command"
@@ -48,7 +49,24 @@ type failure struct {
 	compiled bool   // a library's code was compiled, and failed when it ran
 }
 
-var errTime = errors.New("ERR the script ran for more than")
+var (
+	errTime   = errors.New("ERR the script ran for more than")
+	errKilled = fmt.Errorf("ERR Script killed by user with SCRIPT KILL: %w", ErrLimit)
+)
+
+// TookTooLong reports whether the time limit or Kill has ended a run.
+func TookTooLong(err error) bool { return errors.Is(err, errTime) || errors.Is(err, errKilled) }
+
+// Tagged is a Host whose runs can be killed.
+type Tagged interface {
+	// Tag returns a number above 0 that no other Host has.
+	Tag() uint64
+}
+
+// Kill ends a Host's run if it has lasted for so long, and reports whether it did. Any goroutine may call it.
+func Kill(tag uint64, lasted time.Duration) bool {
+	return bool(C.zk_kill(C.uint64_t(tag), C.int64_t(lasted)))
+}
 
 // keptBytes bounds each buffer that a machine keeps between runs.
 const keptBytes = 64 << 10
@@ -65,6 +83,10 @@ func (m *machine) run(j job, id uint64, code string, c *Call) (*failure, error) 
 	r := m.c
 	r.job, r.id, r.seed = j, C.uint64_t(id), C.uint32_t(c.Random)
 	r.nanoseconds, r.memory = C.int64_t(c.timeLimit()), C.size_t(c.memoryLimit())
+	r.tag = 0
+	if host, ok := c.Host.(Tagged); ok {
+		r.tag = C.uint64_t(host.Tag())
+	}
 	r.client_resp3 = C.bool(c.Reply != nil && c.Reply.RESP3)
 	m.call, m.stopped, m.input.Buf = c, nil, m.input.Buf[:0]
 	for _, list := range [...][][]byte{c.Keys, c.Args} {
@@ -88,6 +110,8 @@ func (m *machine) run(j job, id uint64, code string, c *Call) (*failure, error) 
 		return nil, m.stopped
 	case outcome == C.ZK_TIME:
 		return nil, fmt.Errorf("%w %s (max_script_seconds): %w", errTime, c.timeLimit(), ErrLimit)
+	case outcome == C.ZK_KILLED:
+		return nil, errKilled
 	case outcome == C.ZK_MEMORY:
 		return nil, c.memoryError()
 	case outcome == C.ZK_CROWDED:

@@ -20,6 +20,7 @@ enum zk_outcome {
 	ZK_TIME,    // the run passed its time limit
 	ZK_MEMORY,  // the run passed its memory limit
 	ZK_CROWDED, // all machines together passed theirs
+	ZK_KILLED,  // by zk_kill
 };
 
 // What a run asks of Go, through zkAsk.
@@ -47,6 +48,7 @@ struct zk_run {
 	uintptr_t owner; // identifies the machine in questions
 	enum zk_job job;
 	uint64_t id;
+	uint64_t tag; // for zk_kill
 	int64_t nanoseconds;
 	size_t memory;
 	uint32_t seed;
@@ -63,6 +65,9 @@ struct zk_run *zk_new(void);
 
 // zk_start does the run's job. The input is two arrays in RESP: the keys and the arguments.
 enum zk_outcome zk_start(struct zk_run *run, const char *code, size_t code_size, const char *input);
+
+// zk_kill ends the runs with a tag that have lasted for so long, and reports whether there are any.
+bool zk_kill(uint64_t tag, int64_t nanoseconds);
 
 // zk_free frees a machine, with the scripts and functions that it knows.
 void zk_free(struct zk_run *run);

@@ -99,6 +99,21 @@ static void *watch(void *unused) {
 	return unused;
 }
 
+bool zk_kill(uint64_t tag, int64_t nanoseconds) {
+	bool found = false;
+	pthread_mutex_lock(&lock);
+	for (struct link *link = running.next; link != &running; link = link->next) {
+		struct machine *m = (struct machine *)((char *)link - offsetof(struct machine, watched));
+		if (m->run.tag == tag && now() >= m->deadline - m->run.nanoseconds + nanoseconds) {
+			zk_end(m, ZK_KILLED);
+			m->deadline = now(); // the watchdog interrupts it if it goes on
+			found = true;
+		}
+	}
+	pthread_mutex_unlock(&lock);
+	return found;
+}
+
 // zk_start_watchdog starts the thread, unless it runs. It lives as long as the process, and takes
 // none of its signals.
 bool zk_start_watchdog(void) {

@@ -46,7 +46,8 @@ type Cursor struct {
 	Subject
 	// SCAN is at Partition, one of so many Partitions.
 	Partition, Partitions int
-	From                  []byte // must not change once the cursor is stored
+	Only                  Selection // the partitions with which it began; only its own node knows them
+	From                  []byte    // must not change once the cursor is stored
 }
 
 type entry struct {
@@ -64,12 +65,12 @@ type queue struct {
 
 func (q *queue) push(e *entry) {
 	e.inQueue = q.PushBack(e)
-	q.bytes += overhead + len(e.From)
+	q.bytes += overhead + len(e.From) + len(e.Only)
 }
 
 func (q *queue) remove(e *entry) {
 	q.Remove(e.inQueue)
-	q.bytes -= overhead + len(e.From)
+	q.bytes -= overhead + len(e.From) + len(e.Only)
 }
 
 // Table holds the cursors that a node has issued. An unfinished scan has one open cursor, however long it is. Its

@@ -9,11 +9,12 @@
 package forwardpb
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -92,8 +93,10 @@ type StatusRequest struct {
 	// ttl_samples is the number of replicas that may estimate their average TTL.
 	TtlSamples uint32 `protobuf:"varint,4,opt,name=ttl_samples,json=ttlSamples,proto3" json:"ttl_samples,omitempty"`
 	// cursor asks for a cursor that the node has issued, unless it is 0. cursor_digest is that of its subject.
-	Cursor        uint64 `protobuf:"varint,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	CursorDigest  uint64 `protobuf:"fixed64,6,opt,name=cursor_digest,json=cursorDigest,proto3" json:"cursor_digest,omitempty"`
+	Cursor       uint64 `protobuf:"varint,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	CursorDigest uint64 `protobuf:"fixed64,6,opt,name=cursor_digest,json=cursorDigest,proto3" json:"cursor_digest,omitempty"`
+	// kill_scripts ends the long scripts in the node's replicas of the namespace. Release 1.3.0 ignores it.
+	KillScripts   bool `protobuf:"varint,7,opt,name=kill_scripts,json=killScripts,proto3" json:"kill_scripts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -170,12 +173,21 @@ func (x *StatusRequest) GetCursorDigest() uint64 {
 	return 0
 }
 
+func (x *StatusRequest) GetKillScripts() bool {
+	if x != nil {
+		return x.KillScripts
+	}
+	return false
+}
+
 // Statuses has the replicas that the node holds, by partition.
 type Statuses struct {
 	state    protoimpl.MessageState    `protogen:"open.v1"`
 	Replicas map[uint32]*ReplicaStatus `protobuf:"bytes,1,rep,name=replicas,proto3" json:"replicas,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// cursor is missing if the node doesn't have it, or runs an earlier release.
-	Cursor        *Cursor `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Cursor *Cursor `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// killed says that kill_scripts has ended one.
+	Killed        bool `protobuf:"varint,3,opt,name=killed,proto3" json:"killed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -222,6 +234,13 @@ func (x *Statuses) GetCursor() *Cursor {
 		return x.Cursor
 	}
 	return nil
+}
+
+func (x *Statuses) GetKilled() bool {
+	if x != nil {
+		return x.Killed
+	}
+	return false
 }
 
 // Cursor is a cursors.Cursor.
@@ -658,7 +677,8 @@ func (x *Request) GetCancels() []*Cancel {
 	return nil
 }
 
-// Cancel ends the wait of a lane's blocking command. The lane still gets an answer.
+// Cancel ends the wait of a lane's blocking command. If the client is gone, other commands that haven't begun
+// are refused. The lane still gets an answer.
 type Cancel struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1165,7 +1185,9 @@ type Answer struct {
 	Term  uint64 `protobuf:"varint,14,opt,name=term,proto3" json:"term,omitempty"`
 	Index uint64 `protobuf:"varint,15,opt,name=index,proto3" json:"index,omitempty"`
 	// history is the id of the history in which term and index count; 0 if the node doesn't say.
-	History       uint64 `protobuf:"fixed64,16,opt,name=history,proto3" json:"history,omitempty"`
+	History uint64 `protobuf:"fixed64,16,opt,name=history,proto3" json:"history,omitempty"`
+	// unstored has the indexes of the commands that ran a script which the partition doesn't store.
+	Unstored      []uint32 `protobuf:"varint,17,rep,packed,name=unstored,proto3" json:"unstored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1268,6 +1290,13 @@ func (x *Answer) GetHistory() uint64 {
 		return x.History
 	}
 	return 0
+}
+
+func (x *Answer) GetUnstored() []uint32 {
+	if x != nil {
+		return x.Unstored
+	}
+	return nil
 }
 
 // Trace is the command.Trace of a command whose flags ask for one.
@@ -1526,7 +1555,7 @@ var File_forward_proto protoreflect.FileDescriptor
 
 const file_forward_proto_rawDesc = "" +
 	"\n" +
-	"\rforward.proto\x12\x10zankv.forward.v1\"\xc5\x01\n" +
+	"\rforward.proto\x12\x10zankv.forward.v1\"\xe8\x01\n" +
 	"\rStatusRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1e\n" +
 	"\n" +
@@ -1536,10 +1565,12 @@ const file_forward_proto_rawDesc = "" +
 	"\vttl_samples\x18\x04 \x01(\rR\n" +
 	"ttlSamples\x12\x16\n" +
 	"\x06cursor\x18\x05 \x01(\x04R\x06cursor\x12#\n" +
-	"\rcursor_digest\x18\x06 \x01(\x06R\fcursorDigest\"\xe0\x01\n" +
+	"\rcursor_digest\x18\x06 \x01(\x06R\fcursorDigest\x12!\n" +
+	"\fkill_scripts\x18\a \x01(\bR\vkillScripts\"\xf8\x01\n" +
 	"\bStatuses\x12D\n" +
 	"\breplicas\x18\x01 \x03(\v2(.zankv.forward.v1.Statuses.ReplicasEntryR\breplicas\x120\n" +
-	"\x06cursor\x18\x02 \x01(\v2\x18.zankv.forward.v1.CursorR\x06cursor\x1a\\\n" +
+	"\x06cursor\x18\x02 \x01(\v2\x18.zankv.forward.v1.CursorR\x06cursor\x12\x16\n" +
+	"\x06killed\x18\x03 \x01(\bR\x06killed\x1a\\\n" +
 	"\rReplicasEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x125\n" +
 	"\x05value\x18\x02 \x01(\v2\x1f.zankv.forward.v1.ReplicaStatusR\x05value:\x028\x01\"Z\n" +
@@ -1613,7 +1644,7 @@ const file_forward_proto_rawDesc = "" +
 	"\tlibraries\x18\r \x01(\fR\tlibraries\x12\x12\n" +
 	"\x04user\x18\x0e \x01(\fR\x04user\">\n" +
 	"\bResponse\x122\n" +
-	"\aanswers\x18\x01 \x03(\v2\x18.zankv.forward.v1.AnswerR\aanswers\"\xcd\x02\n" +
+	"\aanswers\x18\x01 \x03(\v2\x18.zankv.forward.v1.AnswerR\aanswers\"\xe9\x02\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x123\n" +
 	"\arefusal\x18\x02 \x01(\x0e2\x19.zankv.forward.v1.RefusalR\arefusal\x12\x1a\n" +
@@ -1624,7 +1655,8 @@ const file_forward_proto_rawDesc = "" +
 	"\x06traces\x18\f \x03(\v2\x17.zankv.forward.v1.TraceR\x06traces\x12\x12\n" +
 	"\x04term\x18\x0e \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x0f \x01(\x04R\x05index\x12\x18\n" +
-	"\ahistory\x18\x10 \x01(\x06R\ahistory\"\xd4\x01\n" +
+	"\ahistory\x18\x10 \x01(\x06R\ahistory\x12\x1a\n" +
+	"\bunstored\x18\x11 \x03(\rR\bunstored\"\xd4\x01\n" +
 	"\x05Trace\x12\x18\n" +
 	"\acommand\x18\x01 \x01(\rR\acommand\x120\n" +
 	"\x06called\x18\x02 \x03(\v2\x18.zankv.forward.v1.CalledR\x06called\x12\x18\n" +

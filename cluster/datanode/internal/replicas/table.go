@@ -167,8 +167,8 @@ func frontConfig(m *meta.Namespace) resp.Namespace {
 	return resp.Namespace{
 		Notify: notify, Name: m.Name, Database: m.Database, Partitions: m.Partitions, Hash: m.PartitionHash, Forward: m.Forward, Password: m.Password,
 		ReadQuorum: m.ReadMode == meta.ReadQuorum, Unsynced: m.OptimizedFsync, RefuseCrossSlot: m.RefuseCrossSlot,
-		Standalone: m.Standalone,
-		Deleted:    m.Deleted(), SDKRouting: m.SDKRouting, Indexes: m.EventFormat >= event.IndexFormat,
+		Standalone: m.Standalone, MaxClients: m.MaxClients,
+		Deleted: m.Deleted(), SDKRouting: m.SDKRouting, Indexes: m.EventFormat >= event.IndexFormat,
 		IndexOptions: m.EventFormat >= event.IndexOptionsFormat, FollowsPrimary: m.SentinelPeers != "",
 		FirstMagicCode: m.FirstMagicCode(), Grown: m.LastGrowth() != nil,
 		DefaultOff: m.DefaultOff(), OwnPassword: m.OwnPassword() != "",

@@ -1,0 +1,168 @@
+package resp
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"sync"
+)
+
+// A tenant is a namespace with its databases, as the clients of one node use it. A connection belongs to the namespace
+// that it is bound to, or else to the first one that its keys name. Until then it belongs to the tenant "".
+type tenant struct {
+	name     string
+	conns    int // tenants.mu guards it
+	stats    specStats
+	refusals refusals
+	sent     sentScripts
+}
+
+// tenants divides a node's connections among the namespaces. Its lock comes after the server's.
+type tenants struct {
+	srv *Server
+	mu  struct {
+		sync.Mutex
+		byName map[string]*tenant
+		conns  int
+	}
+}
+
+// The last connections of a node are kept for the operator, and those before them for the namespaces that don't have
+// the most. The shares are divisors of the node's limit.
+const (
+	operatorShare, mostForOperator = 50, 8
+	othersShare                    = 20
+)
+
+const tooManyClients = "ERR max number of clients reached"
+
+func (ts *tenants) of(name string) *tenant {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	return ts.ofLocked(name)
+}
+
+func (ts *tenants) ofLocked(name string) *tenant {
+	if ts.mu.byName[name] == nil {
+		ts.mu.byName[name] = &tenant{name: name}
+	}
+	return ts.mu.byName[name]
+}
+
+// admit makes a connection one of a tenant's, unless that exceeds a limit. It may belong to another tenant so far.
+func (ts *tenants) admit(s *session, name string) bool {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	t, others := ts.ofLocked(name), ts.mu.conns
+	if s.tenant != nil {
+		others--
+	}
+	if exempt := s.tenant != nil && (name == "" || s.hasToken); !exempt {
+		if limit := ts.exceededLocked(t, others, s.from); limit != "" {
+			t.refusals.add(limit)
+			ts.srv.stats.rejected.Add(1)
+			return false
+		}
+	}
+	if s.tenant != nil {
+		s.tenant.conns--
+	}
+	s.tenant, t.conns, ts.mu.conns = t, t.conns+1, others+1
+	return true
+}
+
+// exceededLocked returns the limit that one more connection of a tenant would exceed, or "". The node has so many
+// others.
+func (ts *tenants) exceededLocked(t *tenant, others int, from string) Limit {
+	most, own := int(ts.srv.settings.maxClients.Load()), ts.limitOf(t)
+	free := most - others
+	switch {
+	case own > 0 && t.conns >= own:
+		return namespaceClients
+	case free <= 0, t.name != "" && free <= min(most/operatorShare, mostForOperator):
+		return nodeClients
+	case own > 0 || free > most/othersShare || !ts.hasMostLocked(t) || !ts.hasNeighbour(t):
+		return ""
+	}
+	if address, _ := netip.ParseAddrPort(from); t.name == "" && address.Addr().IsLoopback() {
+		return "" // the operator's last way in
+	}
+	return nodeClients
+}
+
+func (ts *tenants) limitOf(t *tenant) int {
+	if ns, ok := ts.srv.backend.Namespace(t.name); ok {
+		return ns.MaxClients
+	}
+	return 0
+}
+
+func (ts *tenants) hasMostLocked(t *tenant) bool {
+	for _, other := range ts.mu.byName {
+		if other.conns > t.conns {
+			return false
+		}
+	}
+	return true
+}
+
+func (ts *tenants) hasNeighbour(t *tenant) bool {
+	for ns := range ts.srv.backend.Namespaces() {
+		if ns.home() != t.name {
+			return true
+		}
+	}
+	return false
+}
+
+func (ts *tenants) leave(s *session) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	s.tenant.conns--
+	ts.mu.conns--
+}
+
+// noteRefusal counts a refusal of another goroutine's connection.
+func (ts *tenants) noteRefusal(s *session, l Limit) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	s.tenant.refusals.add(l)
+}
+
+// join moves a connection of the shared port to a namespace. If that has no room, the connection has to end.
+func (s *session) join(home string) {
+	if s.tenant != nil && s.tenant.name != home {
+		s.surplus = !s.srv.tenants.admit(s, home)
+	}
+}
+
+// Tenant describes the clients of a namespace and its databases. CONFIG RESETSTAT doesn't reset its counters.
+type Tenant struct {
+	// Name is "" for the connections of the shared port that have named no namespace.
+	Name string
+	// MaxClients is the namespace's own limit, or 0.
+	Clients, MaxClients int
+	Commands, Errors    uint64
+	Latency             Latency
+	Refusals            map[Limit]Refusal
+}
+
+// Tenants returns the namespaces that clients have used, by name, and the node's limit of connections. It forgets
+// namespaces that are gone.
+func (s *Server) Tenants() (all []Tenant, maxClients int) {
+	ts := &s.tenants
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for name, t := range ts.mu.byName {
+		if _, exists := s.backend.Namespace(name); !exists && name != "" && t.conns == 0 {
+			delete(ts.mu.byName, name)
+			continue
+		}
+		all = append(all, Tenant{
+			Name: name, Clients: t.conns, MaxClients: ts.limitOf(t), Commands: t.stats.calls.Load(),
+			Errors: t.stats.failed.Load(), Latency: t.stats.latency(), Refusals: t.refusals.all(),
+		})
+	}
+	slices.SortFunc(all, func(a, b Tenant) int { return cmp.Compare(a.Name, b.Name) })
+	return all, int(s.settings.maxClients.Load())
+}
