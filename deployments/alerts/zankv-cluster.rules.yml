@@ -427,6 +427,24 @@ groups:
           summary: "Node {{ $labels.node }} refuses clients for lack of memory"
           action: "Raise memory_bytes, or send smaller pipelines. The node's log names the closed connections, and tot-mem in CLIENT LIST shows the large ones."
 
+      - alert: ZanKVManyClients
+        expr: max by (node, partition) (zankv_health_finding{code="many-clients"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Namespace {{ $labels.partition }} will soon get no more connections to node {{ $labels.node }}"
+          action: "Look for a leak with CLIENT LIST on the shared port, and end it with CLIENT KILL. Otherwise raise the limit that GET /health names."
+
+      - alert: ZanKVClientsRefused
+        expr: max by (node, partition) (zankv_health_finding{code="clients-refused"}) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.node }} refuses clients of namespace {{ $labels.partition }}"
+          action: "GET /health and zankv_refusals_total name the limit. The manual's limits.md has the remedy for each."
+
       - alert: ZanKVEtcdFull
         expr: max by (code) (zankv_health_finding{code="etcd-full"}) > 0
         labels:

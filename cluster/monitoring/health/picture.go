@@ -55,6 +55,9 @@ type Picture struct {
 	Saturation   Saturation
 	// ClientsRefused is when a client last lacked memory.
 	ClientsRefused time.Time
+	// Tenants share the node's MaxClients connections.
+	Tenants    []Tenant
+	MaxClients int
 	// Unresolved lists the host names of live nodes that can't be looked up.
 	Unresolved []string
 	// Certificate is nil if the node has none.

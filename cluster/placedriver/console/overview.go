@@ -25,6 +25,7 @@ type overviewPage struct {
 	DCs        []dataCentre
 	Namespaces []namespace
 	Plots      []plot
+	Tenants    []tenant
 	// PlotsLack names the nodes that the latest sample lacks.
 	PlotsLack []string
 }
@@ -78,7 +79,7 @@ func (c *Console) overview(v *visit) (any, error) {
 	}
 	points := c.samples.all()
 	if p.Plots = plots(points, time.Now(), c.opts.SampleEvery); len(points) > 0 {
-		p.PlotsLack = points[len(points)-1].missing
+		p.PlotsLack, p.Tenants = points[len(points)-1].missing, points[len(points)-1].tenants
 	}
 	return p, nil
 }

@@ -13,7 +13,7 @@ func TestSampleOf(t *testing.T) {
 	at, inf := time.Unix(100, 0), math.Inf(1)
 	read := func(second int, commands, fast, slow, disk, resident float64) reading {
 		below := map[float64]float64{0.001: fast, 0.002: fast + slow, inf: fast + slow}
-		return reading{at.Add(time.Duration(second) * time.Second), commands, below, disk, resident}
+		return reading{at.Add(time.Duration(second) * time.Second), commands, below, disk, resident, nil}
 	}
 	before := map[meta.NodeID]reading{1: read(0, 1000, 1000, 0, 0, 0), 2: read(0, 5000, 5000, 0, 0, 0)}
 	s := sampleOf(before, map[meta.NodeID]reading{

@@ -87,11 +87,13 @@ var remedies = map[health.Code]remedy{
 	"names-unresolved":   {"resolvectl status", true},
 	"tls-expiring":       showTLS, "tls-expired": showTLS, "tls-files": showTLS,
 	"etcd-away": etcdStatus, "etcd-low": etcdStatus, "etcd-full": etcdStatus, "etcd-unasked": etcdStatus,
-	"slow-command":   {"redis-cli slowlog get", true},
-	"clock-outlier":  clock,
-	"time-ahead":     {command: "placedriver ctl namespace repair-time NAMESPACE DRIVER"},
-	"lost-namespace": {command: "zankv namespace restore --help"},
-	"no-driver":      {command: "systemctl status placedriver"},
+	"many-clients":    {"redis-cli -p 12381 client list", true},
+	"clients-refused": {"redis-cli -p 12381 info errorstats", true},
+	"slow-command":    {"redis-cli slowlog get", true},
+	"clock-outlier":   clock,
+	"time-ahead":      {command: "placedriver ctl namespace repair-time NAMESPACE DRIVER"},
+	"lost-namespace":  {command: "zankv namespace restore --help"},
+	"no-driver":       {command: "systemctl status placedriver"},
 }
 
 // remedy returns the command for a finding, and the machine to run it on.

@@ -26,6 +26,7 @@ type reading struct {
 	below    map[float64]float64 // commands that took at most so many seconds
 	disk     float64             // the used share; NaN if it isn't known
 	resident float64             // bytes
+	uses     uses
 }
 
 // sample is one point of all plots. A figure that isn't known is NaN.
@@ -36,6 +37,7 @@ type sample struct {
 	mostMemory, meanMemory  float64
 	lagIn, lagOut, lagSinks float64
 	missing                 []string
+	tenants                 []tenant // only the latest sample has them
 }
 
 // samples holds those of the last hour, the oldest first.
@@ -47,6 +49,9 @@ type samples struct {
 func (s *samples) add(one sample) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if n := len(s.points); n > 0 {
+		s.points[n-1].tenants = nil
+	}
 	s.points = append(slices.DeleteFunc(s.points, func(p sample) bool { return one.at.Sub(p.at) > plotted }), one)
 }
 
@@ -85,7 +90,7 @@ func parseReading(metrics io.Reader) (reading, error) {
 	r := reading{
 		at: time.Now(), commands: sum("zankv_commands_total"), below: map[float64]float64{},
 		disk:     1 - sum("zankv_disk_free_bytes")/sum("zankv_disk_size_bytes"),
-		resident: sum("process_resident_memory_bytes"),
+		resident: sum("process_resident_memory_bytes"), uses: parseUses(families),
 	}
 	for _, m := range families["zankv_command_duration_seconds"].GetMetric() {
 		for _, b := range m.GetHistogram().GetBucket() {
@@ -112,7 +117,7 @@ func sampleOf(before, now map[meta.NodeID]reading) sample {
 			below[bound] += max(n-was.below[bound], 0)
 		}
 	}
-	s := sample{p50: quantile(below, 0.5), p99: quantile(below, 0.99)}
+	s := sample{p50: quantile(below, 0.5), p99: quantile(below, 0.99), tenants: tenantsOf(before, now)}
 	s.throughput, _ = sumAndMost(rates)
 	s.meanDisk, s.mostDisk = sumAndMost(disks)
 	s.meanMemory, s.mostMemory = sumAndMost(residents)

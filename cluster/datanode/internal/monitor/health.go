@@ -241,6 +241,7 @@ func (m *Health) Look(ctx context.Context) *health.Picture {
 	log := m.o.Log.Stats()
 	p.LogDamaged, p.LogDamagedAt = log.DamagedFile, log.DamagedAt
 	p.ClientsRefused = m.o.Front.LackedMemory()
+	lookAtTenants(m.o.Front, p)
 	reads := m.o.EngineReads()
 	p.ReadsWaiting, p.ReadLatency = reads.Waiting, reads.Latency
 	s := m.o.Disk.Strain()

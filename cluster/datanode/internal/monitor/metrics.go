@@ -136,4 +136,6 @@ func (st *Stats) collectFrontEnd(out metric.Scrape) {
 	out.Counter(netInTotal, s.NetInBytes)
 	out.Counter(netOutTotal, s.NetOutBytes)
 	out.Counter(protocolErrors, s.ProtocolErrors)
+	out.Counter(clientsDropped, s.Dropped)
+	collectTenants(st.Front, out)
 }
