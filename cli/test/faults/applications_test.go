@@ -15,8 +15,13 @@ import (
 
 // connected returns a function that sends commands on one connection. It returns an error as its text.
 func connected(c *Cluster, n *Node) func(args ...string) string {
-	conn, err := n.Connect(time.Minute)
+	return connectedTo(c, n, namespacePort)
+}
+
+func connectedTo(c *Cluster, n *Node, port int) func(args ...string) string {
+	line, err := c.dial(c.T.Context(), address(n.firstPort+port))
 	c.Must(err)
+	conn := newConn(line)
 	c.T.Cleanup(func() { conn.Close() })
 	return func(args ...string) string {
 		reply, err := conn.Do(time.Minute, args...)

@@ -119,6 +119,7 @@ func (s *storm) run(c *Cluster) {
 	for p := range s.opts.Partitions {
 		c.Must(s.writeCanaries(p, s.opts.Partitions))
 	}
+	sales := startSales(c, time.Second)
 	for range stormFaults {
 		s.backups = append(s.backups, c.Etcd.Backup())
 		s.pass(stormTime(s.random, 10*time.Millisecond, 25*time.Second))
@@ -128,7 +129,7 @@ func (s *storm) run(c *Cluster) {
 		s.note(s.administer(own))
 		c.Must(w.Violations())
 	}
-	if s.random.IntN(2) == 0 {
+	if sales.stop(); s.random.IntN(2) == 0 {
 		w.Stop() // the repair mustn't depend on writes
 	}
 	for len(s.ends) > 0 {
@@ -145,6 +146,7 @@ func (s *storm) run(c *Cluster) {
 	w.Progress()
 	s.checkWanted()
 	w.Check()
+	sales.check()
 	s.checkCanaries()
 	s.demandProgress()
 }
