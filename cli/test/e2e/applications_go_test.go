@@ -15,8 +15,8 @@ import (
 
 // asynqTasks runs tasks with asynq's server: a result, a scheduled task, a unique one, and one that
 // fails at first.
-func asynqTasks(t *testing.T, addr string) {
-	ctx, at := bounded(t), asynq.RedisClientOpt{Addr: addr}
+func asynqTasks(t *testing.T, at asynq.RedisConnOpt, disturb func()) {
+	ctx := bounded(t)
 	done := make(chan string, 10)
 	failed := false
 	work := func(_ context.Context, task *asynq.Task) error {
@@ -46,6 +46,7 @@ func asynqTasks(t *testing.T, addr string) {
 	if _, err := client.EnqueueContext(ctx, asynq.NewTask("unique", nil), asynq.Unique(time.Hour)); !errors.Is(err, asynq.ErrDuplicateTask) {
 		t.Errorf("the same task again: %v", err)
 	}
+	disturb()
 	enqueue("second time", asynq.MaxRetry(1))
 	must(t, "server", server.Start(asynq.HandlerFunc(work)))
 	var ran []string
@@ -72,7 +73,7 @@ func asynqTasks(t *testing.T, addr string) {
 
 // rueidisCache uses rueidis with its defaults, which keep values that are read with DoCache in the
 // client until the server says that they changed.
-func rueidisCache(t *testing.T, addr string) {
+func rueidisCache(t *testing.T, addr string, disturb func()) {
 	ctx := bounded(t)
 	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}})
 	must(t, "connect", err)
@@ -83,6 +84,9 @@ func rueidisCache(t *testing.T, addr string) {
 		return v
 	}
 	for i := range 20 {
+		if i%8 == 7 {
+			disturb()
+		}
 		want := strconv.Itoa(i)
 		must(t, "SET", plain(t, addr).Set(ctx, "rueidis", want, 0).Err())
 		testkit.Await(t, "the new value", func() error {

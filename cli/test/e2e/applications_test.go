@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/hibiken/asynq"
+
 	"github.com/zankv/zankv/cli/test/processes"
 )
 
@@ -63,12 +65,11 @@ func TestApplications(t *testing.T) {
 			a.run(t, addr)
 		})
 	}
-	for name, run := range map[string]func(*testing.T, string){"asynq": asynqTasks, "rueidis": rueidisCache} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			run(t, addr)
-		})
-	}
+	t.Run("asynq", func(t *testing.T) {
+		t.Parallel()
+		asynqTasks(t, asynq.RedisClientOpt{Addr: addr}, func() {})
+	})
+	t.Run("rueidis", func(t *testing.T) { rueidisCache(t, addr, func() {}) })
 }
 
 // installedClients returns the folder with the clients and applications of other languages.
