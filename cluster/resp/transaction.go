@@ -131,18 +131,17 @@ func (tx *transaction) queue(r *command.Reply, spec *command.Spec, args [][]byte
 		r.Error(notInMulti)
 		return
 	}
-	if !tx.dirty {
-		it := queuedCommand{Queued: command.Queued{Spec: spec}, partition: unplaced, slot: unplaced}
-		it.unused = tx.standsIn(tx.session.ns)
-		problem := tx.route(&it, args)
-		if problem == "" {
-			problem = tx.copy(&it, args)
-		}
-		if problem != "" {
-			tx.abort()
-			r.Error(problem)
-			return
-		}
+	// An aborted transaction's commands get their errors too: rueidis looks for MOVED only in the last one's reply.
+	it := queuedCommand{Queued: command.Queued{Spec: spec}, partition: unplaced, slot: unplaced}
+	it.unused = tx.standsIn(tx.session.ns)
+	problem := tx.route(&it, args)
+	if problem == "" && !tx.dirty {
+		problem = tx.copy(&it, args)
+	}
+	if problem != "" {
+		tx.abort()
+		r.Error(problem)
+		return
 	}
 	tx.queued.Add(1)
 	r.Status("QUEUED")

@@ -139,6 +139,7 @@ func TestTransactionInOnePartition(t *testing.T) {
 		cluster.want(moved, "WATCH", b)
 		cluster.want("+OK\r\n", "MULTI")
 		cluster.want(moved, "SET", b, "3")
+		cluster.want(moved, "GET", b)
 		cluster.want("-"+execAbort+"\r\n", "EXEC")
 		cluster.want("+OK\r\n", "MULTI")
 		cluster.want("+QUEUED\r\n", "SET", a, "1")
