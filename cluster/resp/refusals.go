@@ -35,7 +35,7 @@ var limitTexts = []struct {
 	{"ERR the script ran for more than", "script_time"},
 	{"BUSY too many queries", "searches"},
 	{tooManyScanJobs, "scan_jobs"},
-	{keepsTooMuch, "subscriptions"},
+	{"OOM subscriptions", "subscriptions"},
 	{"OOM the command needs", "client_memory"},
 	{"BUSY the disk of", "disk_hung"},
 	{"MISCONF ", "disk_space"},

@@ -41,7 +41,7 @@ var rules = makeRules(map[*rule]string{
 		`acl|setuser acl|deluser ` +
 		// These show or reach other clients only within the namespace: see reach and maySee.
 		`client|list client|unblock client|tracking monitor slowlog|get slowlog|len`,
-	{details: allArguments}: `client|kill`,
+	{details: allArguments}: `client|kill script|kill function|kill`,
 
 	{forNode: setsNode, details: settingsOnly}: `config|set`,
 	{forNode: always, details: allArguments}: `config|resetstat client|pause client|unpause slowlog|reset
