@@ -95,7 +95,8 @@ func TestNewSinkOfAnotherHistory(t *testing.T) {
 		for range 2 {
 			p = w.start("a")
 			after(2 * time.Minute)
-			if saved := w.wantState(0, changefeed.Normal, ""); saved.History != 8 || saved.Store != "second" || saved.Position.Index != 3 {
+			if saved := w.wantState(0, changefeed.Warning, changefeed.CodeGap); saved.History != 8 ||
+				saved.Store != "second" || saved.Position.Index != 3 {
 				t.Errorf("saved: %+v", saved)
 			}
 			p.stop()

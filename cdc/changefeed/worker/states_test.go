@@ -72,6 +72,7 @@ func TestLeftoversOutliveTheOwner(t *testing.T) {
 		w.sink.remake(0, "")
 		p := w.start("a")
 		after(2 * time.Minute)
+		w.acceptGap()
 		w.wantState(0, changefeed.Normal, "")
 		p.stop()
 	})
