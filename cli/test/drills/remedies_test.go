@@ -34,9 +34,9 @@ func TestPrintedRemedies(t *testing.T) {
 	play(t, 1, setup{partitions: [2]int{1, 1}}, func(d *drill) {
 		d.must(os.Setenv("ZANKV_NODES", d.primary.GRPC))
 		dir := sure(filepath.Abs("archive"))(d)
-		d.run("zankv-cdc changefeed create -c files --bandwidth 1KB --sink-uri file://" + dir)
-		for i := range 600 {
-			d.do(fmt.Sprintf("set k%d %01000d", i, i))
+		d.run("zankv-cdc changefeed create -c files --bandwidth 200KB --sink-uri file://" + dir)
+		for i := range 300 {
+			d.do(fmt.Sprintf("set k%d %050000d", i, i))
 			pass(100 * time.Millisecond)
 		}
 		d.follow(`zankv-cdc changefeed update[^:]*? --bandwidth …`)
