@@ -179,7 +179,9 @@ func (r *alertRule) check(metrics map[string][]string) error {
 }
 
 // reserved holds words of PromQL and Prometheus, and the functions that the rules and the dashboard use.
-var reserved = []string{"max", "min", "sum", "by", "and", "or", "on", "rate", "increase", "changes"}
+var reserved = []string{
+	"max", "min", "sum", "by", "and", "or", "on", "rate", "increase", "changes", "histogram_quantile",
+}
 
 // checkExpr checks the brackets, the metrics, their matchers and the labels that are kept. It
 // returns the labels of the expression's result: those of the first grouping or the first metric,

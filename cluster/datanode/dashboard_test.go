@@ -58,6 +58,8 @@ func TestDashboard(t *testing.T) {
 // faults lists what is wrong with the panels and variables, given the metrics with their labels.
 func (d *dashboard) faults(metrics map[string][]string) (all []string) {
 	metrics["zankv_wal_sync_seconds_sum"], metrics["zankv_wal_sync_seconds_count"] = nil, nil // of a histogram
+	const latency = "zankv_namespace_command_duration_seconds"
+	metrics[latency+"_bucket"] = append(slices.Clone(metrics[latency]), "le")
 	for _, v := range d.Templating.List {
 		if query, ok := strings.CutPrefix(v.Query, "label_values("); ok {
 			metric, label, _ := strings.Cut(strings.TrimSuffix(query, ")"), ", ")
