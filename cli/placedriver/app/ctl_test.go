@@ -16,7 +16,18 @@ import (
 	"github.com/zankv/zankv/cluster/local"
 )
 
-func startLocal(t *testing.T, nodes int) *local.Cluster { return startWith(t, nodes, 1) }
+func startLocal(t *testing.T, nodes int) *local.Cluster {
+	c := startWith(t, nodes, 1)
+	// The driver answers from its last survey, and its first one may precede the elections.
+	testkit.Await(t, "the driver to know the leaders", func() error {
+		_, stdout, stderr := run(t, "placedriver ctl health --driver "+c.DriverAddress())
+		if !strings.Contains(stdout, "2 of 2 partitions healthy") {
+			return errors.New(stdout + stderr)
+		}
+		return nil
+	})
+	return c
+}
 
 // startLocalWithout starts a cluster without a placement driver.
 func startLocalWithout(t *testing.T, nodes int) *local.Cluster { return startWith(t, nodes, 0) }
