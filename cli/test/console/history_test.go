@@ -16,5 +16,5 @@ func TestHistoryBeginsWithTheNewestChanges(t *testing.T) {
 		}
 	}
 	s.shows("/console/history?further&key={k}rarely", `Changes found: 3\.`, `(?s)value-300.*value-150.*value-0`)
-	s.shows("/console/history?further&key={k}often", `Changes found: [12]\d\d`, `(?s)often 399 .*often 300 `)
+	s.shows("/console/history?further&key={k}often", `Changes found: [12]\d\d`, `(?s)often "399" .*often "300" `)
 }
