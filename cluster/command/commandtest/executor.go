@@ -43,6 +43,8 @@ func (e *Executor) Do(args ...[]byte) []byte {
 		r.Error(problem)
 	case spec.Refusal != "":
 		r.Error(spec.Refusal)
+	case spec.Name == "script|kill", spec.Name == "function|kill": // one command runs at a time
+		r.Error(command.ErrNotBusy)
 	case spec.Name == "scan":
 		e.scan(&r, args)
 	case spec.Flags&command.NumericScan != 0:
