@@ -122,6 +122,13 @@ func (s *shop) doctor(code int) string {
 
 func (d *drill) outboxInPlannedSwitch() {
 	s := d.openShop()
+	for table, want := range map[string]bool{"orders": true, "users": false} {
+		feed := " -c " + table + " --nodes " + d.primary.GRPC
+		p := d.run("zankv-cdc changefeed create --records state --table " + table + " --sink-uri " + d.topic + table + feed)
+		if d.run("zankv-cdc changefeed remove" + feed); strings.Contains(p.String(), "has streams") != want {
+			d.Errorf("state records of %s: %s", table, p)
+		}
+	}
 	for _, options := range []string{"", " --force"} {
 		d.run("zankv-repair switchover --changefeeds --from " + d.primary.GRPC + " --to " + d.standby.GRPC + options)
 		d.primary, d.standby = d.standby, d.primary

@@ -89,7 +89,7 @@ func TestOptionsChooseRecordsOfState(t *testing.T) {
 			"masked      user:*:email, by a hash\nmasked      user:*:phone, by \"hidden\"\ndropped     user:*:password\n",
 	} {
 		r := command(t, "changefeed create --sink-uri kafka://a:1/x "+options)
-		if r.code != 0 || r.stderr != "warning: "+streamsWarning+"\n" {
+		if r.code != 0 || r.stderr != "" {
 			t.Fatalf("%s: %+v", options, r)
 		}
 		if out := r.stdout; !strings.Contains(out, "records of the whole state of a key") || !strings.Contains(out, want) {
