@@ -130,6 +130,7 @@ func TestPages(t *testing.T) {
 	built, err := processes.Build(false)
 	must(t, err)
 	repair := exec.CommandContext(t.Context(), filepath.Join(filepath.Dir(built.Repair), remedy[0]), remedy[1:]...)
+	repair.Dir = t.TempDir() // for its undo file
 	if out, err := repair.CombinedOutput(); err != nil {
 		t.Fatalf("%q: %v\n%s", remedy, err, out)
 	}
