@@ -1,8 +1,14 @@
 package compare
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command/rdb"
+)
 
 func TestCloseDocuments(t *testing.T) {
+	document := func(text string) *rdb.Value { return &rdb.Value{Type: event.TypeJSON, String: []byte(text)} }
 	for pair, want := range map[[2]string]bool{
 		{`{"at":[1767225600.1234567],"n":1}`, `{"n":1,"at":[1767225600.1234565]}`}: true,
 		{`1.2345678901234567e300`, `1.2345678901234569e300`}:                       true,
@@ -13,7 +19,7 @@ func TestCloseDocuments(t *testing.T) {
 		{`{"a":null}`, `{"b":null}`}:                                               false,
 		{`1`, `[1]`}:                                                               false,
 	} {
-		if got := closeDocuments([]byte(pair[0]), []byte(pair[1])); got != want {
+		if got := equal(document(pair[0]), document(pair[1])); got != want {
 			t.Errorf("%s: %v", pair, got)
 		}
 	}
