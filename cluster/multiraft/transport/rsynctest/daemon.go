@@ -55,6 +55,7 @@ func serveAll(t testing.TB, text string) (port int, stop func()) {
 		text = "uid = 0\ngid = 0\n" + text
 	}
 	conf := filepath.Join(t.TempDir(), "rsyncd.conf")
+	text = "lock file = " + conf + ".lock\n" + text // instead of one in /var/run
 	if err := os.WriteFile(conf, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
