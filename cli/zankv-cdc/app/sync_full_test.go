@@ -58,9 +58,13 @@ func TestSyncFull(t *testing.T) {
 	if n := b.LLen(ctx, "list:1").Val(); n != 100 {
 		t.Errorf("the list has %d items", n)
 	}
-	if out := must(t, "changefeed query -c sync-default-to-dc-b"); !strings.Contains(out, "state       normal") {
-		t.Errorf("query:\n%s", out)
-	}
+	// A worker saves its state only after the target has acknowledged the last keys.
+	testkit.Await(t, "the report of the full sync's end", func() error {
+		if out := must(t, "changefeed query -c sync-default-to-dc-b"); !strings.Contains(out, "state       normal") {
+			return fmt.Errorf("query:\n%s", out)
+		}
+		return nil
+	})
 	p.end()
 	a.write(300, 400)
 	p = startSync(t, a, b, "two")
