@@ -129,6 +129,7 @@ func TestSwitchByTheGuide(t *testing.T) {
 		}
 		stop()
 		d.link(d.primary)
+		pass(10 * time.Second) // until this syncer has started, the standby knows the link as one without --settings
 		d.switchWith((*handover).undisturbed)
 		d.verify()
 	})
