@@ -142,7 +142,7 @@ func TestLargeValuesTakeTurns(t *testing.T) {
 			if used := budget.Used(); used > budget.Total() {
 				t.Errorf("%d bytes are used of %d", used, budget.Total())
 			}
-			if waited := time.Duration(w.meter.WaitQuota.Load()); i > 0 && waited < time.Second {
+			if waited := time.Duration(w.target.Meter.WaitQuota.Load()); i > 0 && waited < time.Second {
 				t.Errorf("writer %d waited %s for the quota", i, waited)
 			}
 			for range 20 {
@@ -201,7 +201,7 @@ func TestALineThatTakesAllOfTheShare(t *testing.T) {
 		w := open(t, Options{Target: tg, Appender: sink})
 		m := event.Mutation{Op: event.OpSet, Type: event.TypeString, Key: []byte("s"), Command: "set"}
 		for step := 512; step > 0; step /= 8 {
-			for w.estimate(&m)+int64(len(m.Key)+2*step) < w.share.Limit() {
+			for w.estimate(&m)+int64(len(m.Key)+2*step) < w.out.quota.share.Limit() {
 				m.Value = append(m.Value, bytes.Repeat([]byte("v"), step)...)
 			}
 		}

@@ -10,7 +10,7 @@
 //
 // A changefeed may want no parts. A Change that is too large then lacks its content (Writer.large).
 // In records of state, masks hide parts of the values. FLUSHDB and snapshots remove keys without naming
-// them. Kafka then gets a removal for each (Writer.sweep), and other sinks one StateClear.
+// them. Kafka then gets a removal for each (stateWriter.sweep), and other sinks one StateClear.
 //
 // Writer is the changefeed.Writer of every sink of messages. It filters events (Matcher), encodes
 // them and fills batches within a Budget. It hands the batches to an Appender in order, one at a

@@ -3,43 +3,20 @@ package message
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 )
 
-// sampled is the number of calls for each one that is measured. Reading the clock is expensive
-// compared with a call.
-const sampled = 64
-
-// alwaysTimed is the number of mutations from which on every call is measured.
-const alwaysTimed = 64
-
-// timed calls do and counts its duration, without waits, as encoding time.
-func (w *Writer) timed(mutations int, do func() error) error {
-	weight := int64(1)
-	w.counts.calls++
-	if mutations < alwaysTimed {
-		if weight = sampled; w.counts.calls%sampled != 0 {
-			return do()
-		}
-	}
-	begin, waited := time.Now(), w.counts.waited
-	err := do()
-	w.counts.encoding += weight * max(int64(time.Since(begin))-(w.counts.waited-waited), 0)
-	return err
-}
-
 // Event accepts the next event. Events that the stream already has are left out, wholly or in part.
 // If ctx ends during the call, the caller may give the same event again.
 func (w *Writer) Event(ctx context.Context, st *event.Stamp, ev *event.Event, names event.Names) error {
-	if err := w.usable(); err != nil {
+	if err := w.sender.usable(); err != nil {
 		return err
 	}
 	if w.states != nil {
-		err := w.collect(ctx, st, ev, names)
-		w.linger()
+		err := w.states.collect(ctx, st, ev, names)
+		w.out.linger()
 		return err
 	}
 	if err := w.announce(ctx, st, ev.Time); err != nil {
@@ -49,33 +26,16 @@ func (w *Writer) Event(ctx context.Context, st *event.Stamp, ev *event.Event, na
 	if skip || err != nil {
 		return err
 	}
-	if err := w.timed(len(ev.Mutations), func() error { return w.mutations(ctx, st, ev, names) }); err != nil {
+	err = w.out.counts.timed(len(ev.Mutations), func() error { return w.mutations(ctx, st, ev, names) })
+	if err != nil {
 		return err
 	}
-	w.counts.events++
-	w.counts.mutations += uint64(len(ev.Mutations))
+	w.out.counts.events++
+	w.out.counts.mutations += uint64(len(ev.Mutations))
 	w.end.open, w.end.last, w.end.lastKnown, w.chain, w.started = false, st.Position, true, true, true
-	w.reached = changefeed.Reached{Position: st.Position, Chain: st.Chain, History: st.History, Time: ev.Time}
-	w.linger()
+	w.out.reached = changefeed.Reached{Position: st.Position, Chain: st.Chain, History: st.History, Time: ev.Time}
+	w.out.linger()
 	return nil
-}
-
-// usable returns an error if the writer has failed or was closed.
-func (w *Writer) usable() error {
-	if w.ended.Load() {
-		return w.Err()
-	}
-	return nil
-}
-
-// linger ends a call. It queues the current batch if that was flushed before.
-func (w *Writer) linger() {
-	if w.cur != nil && w.cur.flushed && len(w.cur.Messages) > 0 {
-		w.enqueue()
-	}
-	if w.counts.events >= publishEvery {
-		w.counts.publish(w.meter)
-	}
 }
 
 // checkContinues checks that an event continues the stream. It returns skip if the stream already has the
@@ -96,8 +56,9 @@ func (w *Writer) checkContinues(st *event.Stamp) (skip bool, err error) {
 		return false, w.doesntJoin(st, fmt.Sprintf("a heartbeat had passed it, at %s", e.beat.Position))
 	case e.lastKnown && st.Prev != e.last:
 		return false, w.doesntJoin(st, fmt.Sprintf("it comes after %s, but the last event there is %s", st.Prev, e.last))
-	case w.chain && !st.PrevChain.IsZero() && st.PrevChain != w.reached.Chain:
-		return false, w.doesntJoin(st, fmt.Sprintf("the chain before it is %s, but the stream's is %s", st.PrevChain, w.reached.Chain))
+	case w.chain && !st.PrevChain.IsZero() && st.PrevChain != w.out.reached.Chain:
+		return false, w.doesntJoin(st, fmt.Sprintf("the chain before it is %s, but the stream's is %s",
+			st.PrevChain, w.out.reached.Chain))
 	}
 	if !e.open {
 		e.partial, e.open = eventProgress{position: at}, true
@@ -111,14 +72,15 @@ func (w *Writer) doesntJoin(st *event.Stamp, why string) error {
 	what := fmt.Sprintf("event %s doesn't continue where the sink's stream of partition %d ends: %s",
 		st.Position, w.target.Partition, why)
 	if !w.started {
-		return w.fail(diverged(what, nil))
+		return w.sender.fail(diverged(what, nil))
 	}
-	return w.fail(&changefeed.Error{Stage: changefeed.StageLogRead, Code: changefeed.CodeCorrupt, What: what,
+	return w.sender.fail(&changefeed.Error{Stage: changefeed.StageLogRead, Code: changefeed.CodeCorrupt, What: what,
 		Action: "it is read again from the checkpoint; if that continues check the partition with `zankv-cdc verify`"})
 }
 
 func (w *Writer) misuse(what string) error {
-	return w.fail(&changefeed.Error{Stage: changefeed.StageNone, Code: changefeed.CodeInternal, What: what, Action: "report it with the log"})
+	return w.sender.fail(&changefeed.Error{Stage: changefeed.StageNone, Code: changefeed.CodeInternal, What: what,
+		Action: "report it with the log"})
 }
 
 // mutations appends the part of an event that is still to be written.
@@ -163,7 +125,7 @@ func (w *Writer) change(ctx context.Context, st *event.Stamp, ev *event.Event, m
 	i := int(p.seq)
 	message := Message{Kind: Change, Position: st.Position, Prev: st.Prev, Chain: st.Chain, History: st.History, Seq: p.seq, Of: uint32(len(ev.Mutations)), Time: ev.Time,
 		Expiry: m.Op.ChangesExpiry()}
-	key := ShortKey(m.Key, w.maxBytes)
+	key := ShortKey(m.Key, w.out.maxBytes)
 	if m.Op == event.OpRange {
 		key = nil
 	}
@@ -175,19 +137,19 @@ func (w *Writer) change(ctx context.Context, st *event.Stamp, ev *event.Event, m
 			return w.lines.Append(dst, i, names)
 		})
 		if err != nil {
-			return w.failUnless(ctx, err)
+			return w.sender.failUnless(ctx, err)
 		}
 	}
 	if p.offset, p.total = 0, 0; w.tombstones && (m.RemovesKey() || w.replacesString(m, names)) {
 		p.tombstone = true
 		message.Kind, message.Key, message.Value, message.Offset, message.Total = Tombstone, nil, nil, 0, 0
-		if err := w.tombstone(ctx, &message, key); err != nil {
+		if err := w.out.tombstone(ctx, &message, key); err != nil {
 			return err
 		}
 		// The expiry's tombstone comes last: a writer that resumes after the first one skips it.
 		if w.compacted && (m.Before.ExpireAt != 0 || m.Op == event.OpExpire) {
 			message.Expiry = true
-			if err := w.tombstone(ctx, &message, key); err != nil {
+			if err := w.out.tombstone(ctx, &message, key); err != nil {
 				return err
 			}
 		}
@@ -195,23 +157,6 @@ func (w *Writer) change(ctx context.Context, st *event.Stamp, ev *event.Event, m
 	p.tombstone = false
 	p.seq++
 	return nil
-}
-
-func (w *Writer) tombstone(ctx context.Context, m *Message, key []byte) error {
-	if err := w.reserveRoom(ctx, int64(len(key)), int64(len(key))); err != nil {
-		return w.failUnless(ctx, err)
-	}
-	w.cur.arena = append(w.cur.arena, key...)
-	w.cur.add(m, len(w.cur.arena)-len(key), len(w.cur.arena), false)
-	return nil
-}
-
-// failUnless makes err the writer's failure, unless the caller's ctx has ended.
-func (w *Writer) failUnless(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return err
-	}
-	return w.fail(err)
 }
 
 // filtered leaves out a run of consecutive mutations from partial.seq on, and advances partial. If
@@ -233,14 +178,14 @@ func (w *Writer) filtered(ctx context.Context, st *event.Stamp, ev *event.Event,
 		of := uint32(len(ev.Mutations))
 		message := Message{Kind: Filtered, Position: st.Position, Prev: st.Prev, Chain: st.Chain, History: st.History, Seq: first, Of: of, Time: ev.Time}
 		size := int64(event.FilteredBytes(len(w.run)) + w.fixed)
-		err := w.appendLine(ctx, &message, nil, true, size, &eventProgress{}, func(dst []byte) []byte {
+		err := w.out.appendLine(ctx, &message, nil, true, size, &eventProgress{}, func(dst []byte) []byte {
 			return event.AppendFiltered(dst, st, ev.Time, first, of, w.run)
 		})
 		if err != nil {
-			return w.failUnless(ctx, err)
+			return w.sender.failUnless(ctx, err)
 		}
 	}
-	w.counts.filtered += uint64(i) - uint64(first)
+	w.out.counts.filtered += uint64(i) - uint64(first)
 	p.seq = uint32(i)
 	return nil
 }

@@ -13,100 +13,85 @@ const reserveStep = 64 << 10
 
 // reserveRoom makes sure that the current batch has reserved room for one more message. The message takes
 // need bytes in the arena and size bytes in total. If the batch is full or the share has no room,
-// it is queued, and room waits for the sender.
-func (w *Writer) reserveRoom(ctx context.Context, need, size int64) error {
+// it is queued, and reserveRoom waits for the sender.
+func (f *filler) reserveRoom(ctx context.Context, need, size int64) error {
 	need += messageBytes
 	for {
-		if w.cur == nil {
-			w.begin()
+		if f.cur == nil {
+			f.begin()
 		}
-		b := w.cur
+		b := f.cur
 		held := b.memoryUsed()
-		full := held+need > w.batchTarget() || int64(b.Bytes)+size > int64(w.batchBytes)
+		full := held+need > f.batchTarget() || int64(b.Bytes)+size > int64(f.batchBytes)
 		missing := held + need - b.reserved
 		switch {
 		case full && len(b.Messages) > 0:
 		case missing <= 0:
 			return nil
-		case w.tryReserve(b, max(missing, reserveStep)) || w.tryReserve(b, missing):
+		case f.quota.tryReserve(b, max(missing, reserveStep)) || f.quota.tryReserve(b, missing):
 			return nil
-		case len(b.Messages) == 0 && w.idle():
+		case len(b.Messages) == 0 && f.sender.idle():
 			// No memory will be returned to the share: a line takes all of it, or it has shrunk.
-			w.forceReserve(b, missing)
+			f.quota.forceReserve(b, missing)
 			return nil
 		}
-		if err := w.makeRoom(ctx); err != nil {
+		if err := f.makeRoom(ctx); err != nil {
 			return err
 		}
 	}
 }
 
 // makeRoom queues the current batch, or waits for the sender if the batch is empty.
-func (w *Writer) makeRoom(ctx context.Context) error {
-	if w.cur != nil && len(w.cur.Messages) > 0 {
-		return w.enqueueFull(ctx)
+func (f *filler) makeRoom(ctx context.Context) error {
+	if f.filled() {
+		return f.enqueueFull(ctx)
 	}
-	return w.wait(ctx)
+	return f.wait(ctx)
 }
 
-func (w *Writer) begin() {
-	if w.cur = w.reclaimBatch(); w.cur == nil {
-		w.cur = newBatch()
+func (f *filler) begin() {
+	if f.cur = f.sender.reclaimBatch(); f.cur == nil {
+		f.cur = newBatch()
 	}
-}
-
-// tryReserve reserves n bytes of the share for a batch. It returns false if the share doesn't have them.
-func (w *Writer) tryReserve(b *batch, n int64) bool {
-	if !w.share.TryTake(n) {
-		return false
-	}
-	w.meter.Buffered.Add(n)
-	b.reserved += n
-	return true
-}
-
-func (w *Writer) forceReserve(b *batch, n int64) {
-	w.share.Take(n)
-	w.meter.Buffered.Add(n)
-	b.reserved += n
 }
 
 // appendLine appends a line as one message or several. estimate is an upper bound for the line's length,
-// which may be slightly exceeded. p says how much of the line is already in the stream. value
-// leaves out that part, and advances p.
-func (w *Writer) appendLine(ctx context.Context, m *Message, key []byte, keyless bool, estimate int64, p *eventProgress, encode func(dst []byte) []byte) error {
+// which may be slightly exceeded. p says how much of the line is already in the stream.
+// appendLine leaves out that part, and advances p.
+func (f *filler) appendLine(ctx context.Context, m *Message, key []byte, keyless bool, estimate int64,
+	p *eventProgress, encode func(dst []byte) []byte) error {
 	size := estimate + int64(len(key))
-	if p.offset > 0 || size+messageBytes > w.batchTarget() {
-		l, err := w.takeLarge(ctx, size)
+	if p.offset > 0 || size+messageBytes > f.batchTarget() {
+		l, err := f.takeLarge(ctx, size)
 		if err != nil {
 			return err
 		}
 		l.value = encode(make([]byte, 0, estimate))
-		return w.split(ctx, m, l, key, keyless, p)
+		return f.split(ctx, m, l, key, keyless, p)
 	}
-	if err := w.reserveRoom(ctx, size, size); err != nil {
+	if err := f.reserveRoom(ctx, size, size); err != nil {
 		return err
 	}
-	b := w.cur
+	b := f.cur
 	start := len(b.arena)
 	b.arena = append(b.arena, key...)
 	line := len(b.arena)
 	b.arena = encode(b.arena)
 	b.arena = b.arena[:len(b.arena)-1]
-	if len(b.arena)-start > w.maxBytes {
-		return w.split(ctx, m, w.moveOut(b, start, line), key, keyless, p)
+	if len(b.arena)-start > f.maxBytes {
+		return f.split(ctx, m, f.moveOut(b, start, line), key, keyless, p)
 	}
 	b.add(m, start, line, keyless)
 	if over := b.memoryUsed() - b.reserved; over > 0 {
-		w.forceReserve(b, over)
+		f.quota.forceReserve(b, over)
 	}
 	return nil
 }
 
 // moveOut moves the last line out of a batch's arena, together with its reservation.
-func (w *Writer) moveOut(b *batch, start, line int) *largeLine {
+func (f *filler) moveOut(b *batch, start, line int) *largeLine {
 	if over := b.memoryUsed() - b.reserved; over > 0 {
-		w.forceReserve(b, over)
+		f.quota.forceReserve(b, over)
 	}
 	l := &largeLine{value: append(bytes.Clone(b.arena[line:]), '\n'), shared: int64(len(b.arena) - start)}
 	l.refs.Store(1)
@@ -117,38 +102,38 @@ func (w *Writer) moveOut(b *batch, start, line int) *largeLine {
 
 // takeLarge reserves n bytes for a line that isn't encoded in a batch's arena. It takes them from
 // the share if that is large enough, else from the budget's common half.
-func (w *Writer) takeLarge(ctx context.Context, n int64) (*largeLine, error) {
+func (f *filler) takeLarge(ctx context.Context, n int64) (*largeLine, error) {
 	l := new(largeLine)
 	l.refs.Store(1)
-	for n <= w.share.Limit() {
-		if b := w.cur; b != nil && len(b.Messages) == 0 {
-			w.returnToShare(b.reserved)
+	for n <= f.quota.share.Limit() {
+		if b := f.cur; b != nil && len(b.Messages) == 0 {
+			f.quota.returnToShare(b.reserved)
 			b.reserved = 0
 		}
-		if w.share.TryTake(n) {
-			w.meter.Buffered.Add(n)
+		if f.quota.share.TryTake(n) {
+			f.quota.meter.Buffered.Add(n)
 			l.shared = n
 			return l, nil
 		}
-		if err := w.makeRoom(ctx); err != nil {
+		if err := f.makeRoom(ctx); err != nil {
 			return nil, err
 		}
 	}
-	if w.cur != nil && len(w.cur.Messages) > 0 {
-		if err := w.enqueueFull(ctx); err != nil {
+	if f.filled() {
+		if err := f.enqueueFull(ctx); err != nil {
 			return nil, err
 		}
 	}
-	taken, err := w.acquire(ctx, n)
+	taken, err := f.acquire(ctx, n)
 	l.common = taken
-	w.meter.Buffered.Add(taken)
+	f.quota.meter.Buffered.Add(taken)
 	return l, err
 }
 
 // acquire reserves n bytes of the budget's common half. It adds the waiting time to the meter, and
 // gives up when the writer fails.
-func (w *Writer) acquire(ctx context.Context, n int64) (int64, error) {
-	if taken, ok := w.target.Budget.TryAcquire(n); ok {
+func (f *filler) acquire(ctx context.Context, n int64) (int64, error) {
+	if taken, ok := f.quota.budget.TryAcquire(n); ok {
 		return taken, nil
 	}
 	waiting, stop := context.WithCancel(ctx)
@@ -161,24 +146,24 @@ func (w *Writer) acquire(ctx context.Context, n int64) (int64, error) {
 			var ended bool
 			select {
 			case <-ticker.C:
-			case <-w.failed:
+			case <-f.sender.failed:
 				stop()
 				ended = true
 			case <-waiting.Done():
 				ended = true
 			}
 			now := time.Now()
-			w.counts.waited += int64(now.Sub(last))
-			w.meter.WaitQuota.Add(int64(now.Sub(last)))
+			f.counts.waited += int64(now.Sub(last))
+			f.quota.meter.WaitQuota.Add(int64(now.Sub(last)))
 			if last = now; ended {
 				return
 			}
 		}
 	}()
-	taken, err := w.target.Budget.Acquire(waiting, n)
+	taken, err := f.quota.budget.Acquire(waiting, n)
 	stop()
 	<-done
-	if failure := w.Err(); err != nil && failure != nil {
+	if failure := f.sender.failure(); err != nil && failure != nil {
 		err = failure
 	}
 	return taken, err
@@ -186,13 +171,14 @@ func (w *Writer) acquire(ctx context.Context, n int64) (int64, error) {
 
 // split appends the line in l, from p.offset on: as one message if it fits, else in parts of equal
 // size.
-func (w *Writer) split(ctx context.Context, m *Message, l *largeLine, key []byte, keyless bool, p *eventProgress) error {
-	defer w.unref(l)
+func (f *filler) split(ctx context.Context, m *Message, l *largeLine, key []byte, keyless bool,
+	p *eventProgress) error {
+	defer f.quota.unref(l)
 	l.value = l.value[:len(l.value)-1]
 	if !keyless {
 		l.key = append(make([]byte, 0, len(key)), key...)
 	}
-	total, most := uint64(len(l.value)), uint64(w.maxBytes-len(key))
+	total, most := uint64(len(l.value)), uint64(f.maxBytes-len(key))
 	if p.offset > 0 && (p.total != total || p.offset >= total) {
 		return diverged(fmt.Sprintf("the line of %s.%d has %d bytes, but the parts of it that the sink has are of %d", m.Position, m.Seq, total, p.total), nil)
 	}
@@ -204,11 +190,20 @@ func (w *Writer) split(ctx context.Context, m *Message, l *largeLine, key []byte
 	}
 	for p.total = total; p.offset < total; {
 		m.Key, m.Offset, m.Value = l.key, p.offset, l.value[p.offset:min(p.offset+most, total)]
-		if err := w.reserveRoom(ctx, 0, int64(len(m.Key)+len(m.Value))); err != nil {
+		if err := f.reserveRoom(ctx, 0, int64(len(m.Key)+len(m.Value))); err != nil {
 			return err
 		}
-		w.cur.addOutside(m, l)
+		f.cur.addOutside(m, l)
 		p.offset += uint64(len(m.Value))
 	}
+	return nil
+}
+
+func (f *filler) tombstone(ctx context.Context, m *Message, key []byte) error {
+	if err := f.reserveRoom(ctx, int64(len(key)), int64(len(key))); err != nil {
+		return f.sender.failUnless(ctx, err)
+	}
+	f.cur.arena = append(f.cur.arena, key...)
+	f.cur.add(m, len(f.cur.arena)-len(key), len(f.cur.arena), false)
 	return nil
 }

@@ -19,25 +19,26 @@ func (w *Writer) appendMutation(ctx context.Context, m *Message, key []byte, mut
 	// A range names no key that could be read instead. A tombstone can only follow a line that is
 	// complete, or a writer that resumes would leave the tombstone out.
 	p.undivided = w.large != changefeed.Split && mutation.Op != event.OpRange && !(w.tombstones && m.Kind == Change && mutation.RemovesKey())
-	err := w.appendLine(ctx, m, key, mutation.Op == event.OpRange, w.estimate(mutation), p, encode)
+	err := w.out.appendLine(ctx, m, key, mutation.Op == event.OpRange, w.estimate(mutation), p, encode)
 	p.undivided = false
 	size, ok := err.(oversized)
 	if !ok {
 		return err
 	}
 	if w.large == changefeed.Fail {
-		return w.tooLarge(mutation.Key, uint64(size), w.maxBytes, m.Position)
+		return tooLarge(mutation.Key, uint64(size), w.out.maxBytes, m.Position)
 	}
-	w.meter.TooLarge.Add(1)
+	w.target.Meter.TooLarge.Add(1)
 	line := event.Line{Seq: m.Seq, Of: m.Of, Time: m.Time, Mutation: *mutation, Check: event.DigestOf(mutation, names, &w.scratch),
 		Large: event.Large{Bytes: uint64(size), Read: w.large == changefeed.Reference},
 		Stamp: event.Stamp{Cluster: w.target.Cluster, Namespace: w.target.Spec.Namespace, Partition: w.target.Partition, History: m.History,
 			Position: m.Position, Prev: m.Prev, Chain: *chain}}
-	return w.appendLine(ctx, m, key, false, int64(w.fixed+20*len(mutation.Key)), p, func(dst []byte) []byte { return event.AppendLine(dst, &line, names) })
+	return w.out.appendLine(ctx, m, key, false, int64(w.fixed+20*len(mutation.Key)), p,
+		func(dst []byte) []byte { return event.AppendLine(dst, &line, names) })
 }
 
 // tooLarge returns the error that stops a changefeed at a large value.
-func (w *Writer) tooLarge(key []byte, size uint64, limit int, at event.Position) error {
+func tooLarge(key []byte, size uint64, limit int, at event.Position) error {
 	return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeMessageTooLarge, Final: true,
 		What: fmt.Sprintf("key %.80q at %s takes at least %d bytes, and a message of the sink at most %d",
 			key, at, size, limit),

@@ -31,30 +31,35 @@ type mark struct {
 }
 
 // markLine appends a StateClear or a StateHeartbeat.
-func (w *Writer) markLine(ctx context.Context, kind Kind, at *event.Stamp, ns int64, done *changefeed.Reached) error {
+func (s *stateWriter) markLine(ctx context.Context, kind Kind, at *event.Stamp, ns int64,
+	done *changefeed.Reached) error {
 	k := mark{Clear: kind == StateClear, Heartbeat: kind == StateHeartbeat}
-	s, t := &k.Source, &w.target
-	s.Cluster, s.Namespace, s.Partition = t.Cluster, t.Spec.Namespace, t.Partition
-	s.History, s.Position, s.Time = at.History, at.Position, time.Unix(0, ns).UTC()
+	from, t := &k.Source, s.target
+	from.Cluster, from.Namespace, from.Partition = t.Cluster, t.Spec.Namespace, t.Partition
+	from.History, from.Position, from.Time = at.History, at.Position, time.Unix(0, ns).UTC()
 	line, err := json.Marshal(k)
 	if err != nil {
-		return w.fail(err)
+		return s.out.sender.fail(err)
 	}
-	m := w.stateMessage(kind, at.Position, ns, done)
-	return w.control(ctx, &m, func(dst []byte) []byte { return append(append(dst, line...), '\n') })
+	m := s.message(kind, at.Position, ns, done)
+	encode := func(dst []byte) []byte { return append(append(dst, line...), '\n') }
+	if err := s.out.appendLine(ctx, &m, nil, true, int64(s.fixed), &eventProgress{}, encode); err != nil {
+		return s.out.sender.failUnless(ctx, err)
+	}
+	return nil
 }
 
 // heartbeatLine says that the records are complete up to a position, unless the last one said so.
-func (w *Writer) heartbeatLine(ctx context.Context, done changefeed.Reached) error {
-	if done.Position.IsZero() || done == w.states.told {
+func (s *stateWriter) heartbeatLine(ctx context.Context, done changefeed.Reached) error {
+	if done.Position.IsZero() || done == s.told {
 		return nil
 	}
 	at := event.Stamp{History: done.History, Position: done.Position}
-	if err := w.markLine(ctx, StateHeartbeat, &at, done.Time, &done); err != nil {
+	if err := s.markLine(ctx, StateHeartbeat, &at, done.Time, &done); err != nil {
 		return err
 	}
-	w.states.told = done
-	w.linger()
+	s.told = done
+	s.out.linger()
 	return nil
 }
 

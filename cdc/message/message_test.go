@@ -212,11 +212,11 @@ func settle(t *testing.T, w *Writer, at event.Position) {
 	if err := w.Flush(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for w.Durable().Position.Compare(at) < 0 || !w.idle() {
+	for w.Durable().Position.Compare(at) < 0 || !w.sender.idle() {
 		select {
 		case <-w.Failed():
 			t.Fatal(w.Err())
-		case <-w.progress:
+		case <-w.sender.progress:
 		}
 	}
 }
@@ -229,7 +229,7 @@ func shut(t *testing.T, w *Writer) {
 	if used := w.target.Budget.Used(); used != 0 {
 		t.Errorf("%d bytes of the budget weren't given back", used)
 	}
-	if held := w.meter.Buffered.Load(); held != 0 {
+	if held := w.target.Meter.Buffered.Load(); held != 0 {
 		t.Errorf("%d bytes are buffered after the end", held)
 	}
 }

@@ -26,11 +26,11 @@ func (o *oldValues) reset() {
 }
 
 // fold applies a mutation to the content of its key. It returns false if that content isn't known.
-func (w *Writer) fold(m *event.Mutation) bool {
-	o := &w.states.old
+func (s *stateWriter) fold(m *event.Mutation) bool {
+	o := &s.old
 	listed, known := o.known[string(m.Key)]
 	// A damaged old value is as good as none. A large value isn't copied, since no record could hold it.
-	large := contentBytes(m) > w.maxBytes || m.Type == event.TypeBitmap && m.Count > uint64(w.maxBytes)
+	large := contentBytes(m) > s.out.maxBytes || m.Type == event.TypeBitmap && m.Count > uint64(s.out.maxBytes)
 	if large || !known && (len(m.Before.Content) == 0 || o.keys.Rewind(m) != nil) {
 		return false
 	}
@@ -38,7 +38,7 @@ func (w *Writer) fold(m *event.Mutation) bool {
 		if o.known == nil {
 			o.known = map[string]bool{}
 		}
-		old := w.shown(m.Key)
+		old := s.shown(m.Key)
 		o.known[string(m.Key)] = true
 		o.changed = append(o.changed, event.StateRow{Key: m.Key, Old: old, Existed: old != nil})
 	}
@@ -47,39 +47,38 @@ func (w *Writer) fold(m *event.Mutation) bool {
 }
 
 // shown returns the folded content of a key as records show it, or nil if they show none.
-func (w *Writer) shown(key []byte) []byte {
-	whole, ok := w.states.old.keys.Whole(key)
+func (s *stateWriter) shown(key []byte) []byte {
+	whole, ok := s.old.keys.Whole(key)
 	if !ok {
 		return nil
 	}
 	var hidden event.Fold
-	hidden.Apply(w.masks.hide(&whole))
-	content, _ := hidden.AppendState(nil, key, w.states.format.Schemas)
+	hidden.Apply(s.masks.hide(&whole))
+	content, _ := hidden.AppendState(nil, key, s.format.Schemas)
 	return content
 }
 
 // writeFolded appends the records of the keys that the current command has changed.
-func (w *Writer) writeFolded(ctx context.Context, st *event.Stamp, time int64) error {
-	s := w.states
+func (s *stateWriter) writeFolded(ctx context.Context, st *event.Stamp, time int64) error {
 	for i := range s.old.changed {
 		r := &s.old.changed[i]
 		s.old.known[string(r.Key)] = false
 		if _, unknown := s.changed[string(r.Key)]; unknown {
 			continue
 		}
-		r.At, r.Time, r.Content = st, time, w.shown(r.Key)
-		limit, err := w.limitOf(ctx, r.Key)
+		r.At, r.Time, r.Content = st, time, s.shown(r.Key)
+		limit, err := s.limitOf(ctx, r.Key)
 		if err != nil {
-			return w.failUnless(ctx, err)
+			return s.out.sender.failUnless(ctx, err)
 		}
 		switch {
 		case r.Content == nil && !r.Existed:
-		case w.fixed+len(r.Key)+len(r.Content) > limit: // reading it applies the rule for large values
+		case s.fixed+len(r.Key)+len(r.Content) > limit: // reading it applies the rule for large values
 			s.changed[string(r.Key)] = r.Existed
 			s.bytes += len(r.Key)
 		default:
-			if err := w.state(ctx, r); err != nil {
-				return w.failUnless(ctx, err)
+			if err := s.record(ctx, r); err != nil {
+				return s.out.sender.failUnless(ctx, err)
 			}
 		}
 	}

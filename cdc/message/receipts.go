@@ -19,36 +19,20 @@ func (w *Writer) Receipts() string {
 	if w.auditor != nil {
 		return w.auditor.Receipts()
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.mu.receipt.IsZero() {
-		return ""
+	if _, receipt := w.sender.acknowledged(); !receipt.IsZero() {
+		return receipt.String()
 	}
-	return w.mu.receipt.String()
+	return ""
 }
 
-// watch fails the writer when its auditor finds a problem.
-func (w *Writer) watch(ctx context.Context) {
-	if err := w.auditor.Watch(ctx); ctx.Err() == nil {
-		w.fail(err)
+// checkReceipt tells a loss from the usual lag of state records outside Kafka, and corrects r.Lags. Their receipt is
+// the position that the last line names as complete. It returns the sink's present one.
+func checkReceipt(r *changefeed.Resume, stored string) event.Position {
+	if !r.Lags {
+		return event.Position{}
 	}
-}
-
-// checkReceipt tells a loss from the usual lag of state records outside Kafka. Their receipt is the position that
-// the last line names as complete.
-func (w *Writer) checkReceipt() {
-	if !w.resume.Lags {
-		return
+	if receipt, err := event.ParsePosition(stored); err == nil {
+		r.Lags = r.After.Compare(receipt) >= 0
 	}
-	w.mu.receipt = w.resume.After
-	if receipt, err := event.ParsePosition(w.target.Receipts); err == nil {
-		w.resume.Lags = w.resume.After.Compare(receipt) >= 0
-	}
-}
-
-// keepReceiptLocked takes the receipt of a durable batch: see checkReceipt.
-func (w *Writer) keepReceiptLocked(b *batch) {
-	if n := len(b.Messages); n > 0 && b.Messages[n-1].Kind.OfStates() {
-		w.mu.receipt = b.Messages[n-1].Prev
-	}
+	return r.After
 }

@@ -12,15 +12,31 @@ import (
 
 var _ changefeed.ReworkWriter = (*Writer)(nil)
 
-// carries reports whether the definition gives a key records of state.
-func (w *Writer) carries(key []byte) bool { return w.matcher.selects(key) && !w.masks.drops(key) }
-
 // Used implements changefeed.ReworkWriter.
-func (w *Writer) Used(ctx context.Context) (used bool, err error) {
+func (w *Writer) Used(ctx context.Context) (bool, error) {
 	if w.resume.Known {
 		return true, nil
 	}
-	records, err := w.listRecords(ctx)
+	return w.states.used(ctx)
+}
+
+// Prune implements changefeed.ReworkWriter.
+func (w *Writer) Prune(ctx context.Context) error { return w.states.prune(ctx) }
+
+// Backfill implements changefeed.ReworkWriter.
+func (w *Writer) Backfill(ctx context.Context, rows changefeed.Rows, earlier []changefeed.Filter) error {
+	return w.states.backfill(ctx, rows, earlier)
+}
+
+// Sync implements changefeed.ReworkWriter.
+func (w *Writer) Sync(ctx context.Context) error { return w.out.sync(ctx) }
+
+// carries reports whether the definition gives a key records of state.
+func (s *stateWriter) carries(key []byte) bool { return s.matcher.selects(key) && !s.masks.drops(key) }
+
+// used reports whether the sink has a record of the partition.
+func (s *stateWriter) used(ctx context.Context) (used bool, err error) {
+	records, err := s.listRecords(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -34,30 +50,30 @@ func (w *Writer) Used(ctx context.Context) (used bool, err error) {
 	return false, err
 }
 
-// Prune implements changefeed.ReworkWriter.
-func (w *Writer) Prune(ctx context.Context) error {
-	records, err := w.listRecords(ctx)
+// prune removes the records of keys that the definition excludes.
+func (s *stateWriter) prune(ctx context.Context) error {
+	records, err := s.listRecords(ctx)
 	if err != nil {
 		return err
 	}
 	excluded := func(ctx context.Context, visit func(*Message) error) (string, error) {
 		return records(ctx, func(m *Message) error {
-			if key, _, err := StateHead(m.Value); err == nil && w.carries(key) {
+			if key, _, err := StateHead(m.Value); err == nil && s.carries(key) {
 				return nil
 			}
 			return visit(m)
 		})
 	}
-	given := &w.states.given
+	given := &s.given
 	given.Time = cmp.Or(given.Time, time.Now().UnixNano()) // for the removals
-	return w.sweep(ctx, excluded, "the filter was narrowed")
+	return s.sweep(ctx, excluded, "the filter was narrowed")
 }
 
-// Backfill implements changefeed.ReworkWriter.
-func (w *Writer) Backfill(ctx context.Context, rows changefeed.Rows, earlier []changefeed.Filter) (err error) {
+// backfill appends the records of keys that an earlier filter excluded.
+func (s *stateWriter) backfill(ctx context.Context, rows changefeed.Rows, earlier []changefeed.Filter) (err error) {
 	matchers := make([]*Matcher, len(earlier))
 	for i := range earlier {
-		if matchers[i], err = Compile(earlier[i], w.target.Cluster); err != nil {
+		if matchers[i], err = Compile(earlier[i], s.target.Cluster); err != nil {
 			return err
 		}
 	}
@@ -65,7 +81,7 @@ func (w *Writer) Backfill(ctx context.Context, rows changefeed.Rows, earlier []c
 	for {
 		ev, _, err := rows.Next(ctx)
 		if err == io.EOF {
-			return w.endState(ctx)
+			return s.endKey(ctx)
 		}
 		if err != nil {
 			return err
@@ -75,24 +91,9 @@ func (w *Writer) Backfill(ctx context.Context, rows changefeed.Rows, earlier []c
 			if !slices.ContainsFunc(matchers, func(f *Matcher) bool { return !f.selects(m.Key) }) {
 				continue
 			}
-			if err := w.snapshotRow(ctx, m, &base.Stamp, base.Time); err != nil {
+			if err := s.snapshotRow(ctx, m, &base.Stamp, base.Time); err != nil {
 				return err
 			}
 		}
 	}
-}
-
-// Sync implements changefeed.ReworkWriter.
-func (w *Writer) Sync(ctx context.Context) error {
-	if w.cur != nil && len(w.cur.Messages) > 0 {
-		if err := w.enqueueFull(ctx); err != nil {
-			return err
-		}
-	}
-	for !w.idle() {
-		if err := w.wait(ctx); err != nil {
-			return err
-		}
-	}
-	return w.Err()
 }

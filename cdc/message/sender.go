@@ -2,55 +2,127 @@ package message
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/event"
 )
 
-// send appends batches, one at a time, until ctx ends or an append fails.
-func (w *Writer) send(ctx context.Context) {
-	defer close(w.done)
-	if w.auditor != nil {
-		var watcher sync.WaitGroup
-		defer watcher.Wait()
-		watcher.Go(func() { w.watch(ctx) })
+// sender appends queued batches to the sink on a goroutine of its own. It knows how far the stream is durable, and
+// keeps the writer's first failure. Its methods are safe for concurrent use.
+type sender struct {
+	appender Appender
+	quota    *quota
+	limit    limiter
+	lingers  time.Duration
+
+	// Only the sender's goroutine uses these.
+	began time.Time     // when it took the last batch
+	took  time.Duration // moving average of the appends' durations
+
+	mu struct {
+		sync.Mutex
+		queue   []*batch // oldest first
+		busy    bool     // a batch is being appended
+		durable changefeed.Reached
+		receipt event.Position // see checkReceipt
+		// trailing is progress without messages since the batch that is being appended.
+		trailing *changefeed.Reached
+		err      error
+		closed   bool
 	}
+	wake     chan struct{} // tells the sender to look at the queue
+	progress chan struct{} // tells the filler that the sender took or finished a batch
+	failed   chan struct{}
+	ended    atomic.Bool // failed, or closed
+	stop     context.CancelFunc
+	running  sync.WaitGroup
+}
+
+func newSender(to Appender, q *quota, bytesPerSecond int64, linger time.Duration) *sender {
+	s := &sender{
+		appender: to, quota: q, lingers: linger,
+		wake: make(chan struct{}, 1), progress: make(chan struct{}, 1), failed: make(chan struct{}),
+	}
+	s.limit.rate.PerSecond = bytesPerSecond
+	q.meter.Linger.Store(int64(linger))
+	return s
+}
+
+// start begins to append to a stream with the given end. auditor may be nil. Only close ends the sender.
+func (s *sender) start(ctx context.Context, durable changefeed.Reached, receipt event.Position, auditor Auditor) {
+	s.mu.durable, s.mu.receipt = durable, receipt
+	ctx, s.stop = context.WithCancel(context.WithoutCancel(ctx))
+	s.running.Go(func() { s.send(ctx) })
+	if auditor != nil {
+		s.running.Go(func() {
+			if err := auditor.Watch(ctx); ctx.Err() == nil {
+				s.fail(err)
+			}
+		})
+	}
+}
+
+// close cancels the running append, waits for it, and drops the queue. It reports whether this is the first call.
+func (s *sender) close() (first bool) {
+	s.mu.Lock()
+	first, s.mu.closed = !s.mu.closed, true
+	s.ended.Store(true)
+	if s.mu.err == nil {
+		s.mu.err = &changefeed.Error{Stage: changefeed.StageNone, Code: changefeed.CodeInternal,
+			What: "the writer was closed", Action: "open another one"}
+	}
+	s.mu.Unlock()
+	s.stop()
+	s.running.Wait()
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, b := range s.mu.queue {
+		s.quota.release(b)
+	}
+	s.mu.queue = nil
+	return first
+}
+
+// send appends batches, one at a time, until ctx ends or an append fails.
+func (s *sender) send(ctx context.Context) {
 	for {
-		b := w.nextBatch(ctx)
+		b := s.nextBatch(ctx)
 		if b == nil {
 			return
 		}
-		err := w.append(ctx, b)
+		err := s.append(ctx, b)
 		if err != nil && ctx.Err() == nil {
-			w.fail(err)
+			s.fail(err)
 		}
 		if err != nil {
-			w.release(b)
+			s.quota.release(b)
 			return
 		}
-		w.written(b)
+		s.written(b)
 	}
 }
 
 // nextBatch waits for the next batch and removes it from the queue. It returns nil when ctx ends. A
 // batch that isn't full waits until Options.Linger has passed since the last append began, so that
 // more can be added to it.
-func (w *Writer) nextBatch(ctx context.Context) *batch {
+func (s *sender) nextBatch(ctx context.Context) *batch {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		if ctx.Err() != nil {
-			return nil // Close drops the queued batches
+			return nil // close drops the queued batches
 		}
-		b, early := w.ready(time.Now())
+		b, early := s.ready(time.Now())
 		if b != nil {
-			wakeup.Send(w.progress)
+			wakeup.Send(s.progress)
 			return b
 		}
 		var due <-chan time.Time
@@ -59,7 +131,7 @@ func (w *Writer) nextBatch(ctx context.Context) *batch {
 			due = timer.C
 		}
 		select {
-		case <-w.wake:
+		case <-s.wake:
 		case <-due:
 		case <-ctx.Done():
 			return nil
@@ -69,30 +141,20 @@ func (w *Writer) nextBatch(ctx context.Context) *batch {
 
 // ready removes the oldest batch from the queue. It returns nil if the queue is empty, or if the
 // batch must still linger for the time early.
-func (w *Writer) ready(now time.Time) (b *batch, early time.Duration) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.mu.queue) == 0 {
+func (s *sender) ready(now time.Time) (b *batch, early time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.mu.queue) == 0 {
 		return nil, 0
 	}
-	b = w.mu.queue[0]
-	if early = w.began.Add(w.lingering()).Sub(now); b.flushed && len(w.mu.queue) == 1 && early > 0 {
+	b = s.mu.queue[0]
+	if early = s.began.Add(s.lingering()).Sub(now); b.flushed && len(s.mu.queue) == 1 && early > 0 {
 		return nil, early
 	}
-	w.began = now
-	w.mu.queue = append(w.mu.queue[:0], w.mu.queue[1:]...)
-	w.mu.busy = true
+	s.began = now
+	s.mu.queue = append(s.mu.queue[:0], s.mu.queue[1:]...)
+	s.mu.busy = true
 	return b, 0
-}
-
-// Hurry implements changefeed.HurriedWriter.
-func (w *Writer) Hurry() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, b := range w.mu.queue {
-		b.flushed = false
-	}
-	wakeup.Send(w.wake)
 }
 
 const (
@@ -108,30 +170,30 @@ const (
 // lingering returns the minimum time between the starts of two appends if the second batch isn't
 // full. A sink that answers slowly mostly lacks processor time, often on the machine that also
 // serves the writers. Fewer appends leave them more of it.
-func (w *Writer) lingering() time.Duration {
-	if w.lingers == 0 {
+func (s *sender) lingering() time.Duration {
+	if s.lingers == 0 {
 		return 0
 	}
-	return max(w.lingers, min(lingerFactor*(w.took-prompt), mostLinger))
+	return max(s.lingers, min(lingerFactor*(s.took-prompt), mostLinger))
 }
 
-func (w *Writer) append(ctx context.Context, b *batch) error {
-	if err := w.limit.wait(ctx, b.Bytes); err != nil {
+func (s *sender) append(ctx context.Context, b *batch) error {
+	if err := s.limit.wait(ctx, b.Bytes); err != nil {
 		return err
 	}
 	batch := b.finish()
 	begin := time.Now()
-	err := w.guarded(ctx, batch)
+	err := s.guarded(ctx, batch)
 	took := time.Since(begin)
-	w.took += (took - w.took) / tookWeight
-	w.meter.SinkNanos.Add(int64(took))
-	w.meter.SinkCalls.Add(1)
+	s.took += (took - s.took) / tookWeight
+	s.quota.meter.SinkNanos.Add(int64(took))
+	s.quota.meter.SinkCalls.Add(1)
 	return err
 }
 
 // guarded calls the appender's Append and turns a panic into a failure of this writer. Otherwise
 // the panic would end the whole process, because no other function on this goroutine recovers it.
-func (w *Writer) guarded(ctx context.Context, b *Batch) (err error) {
+func (s *sender) guarded(ctx context.Context, b *Batch) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeInternal, Final: true,
@@ -139,198 +201,160 @@ func (w *Writer) guarded(ctx context.Context, b *Batch) (err error) {
 				Action: "report it, with this text; resume to try again"}
 		}
 	}()
-	return w.appender.Append(ctx, b)
+	return s.appender.Append(ctx, b)
 }
 
 // written records that a batch is durable.
-func (w *Writer) written(b *batch) {
-	w.meter.Messages.Add(uint64(len(b.Messages)))
-	w.meter.Bytes.Add(uint64(b.Bytes))
-	w.mu.Lock()
-	w.mu.busy = false
-	w.mu.durable = b.Last
-	w.keepReceiptLocked(b)
-	if w.mu.trailing != nil {
-		w.mu.durable, w.mu.trailing = *w.mu.trailing, nil
+func (s *sender) written(b *batch) {
+	s.quota.meter.Messages.Add(uint64(len(b.Messages)))
+	s.quota.meter.Bytes.Add(uint64(b.Bytes))
+	s.mu.Lock()
+	s.mu.busy = false
+	s.mu.durable = b.Last
+	if n := len(b.Messages); n > 0 && b.Messages[n-1].Kind.OfStates() {
+		s.mu.receipt = b.Messages[n-1].Prev
 	}
-	w.mu.Unlock()
-	w.release(b)
-	wakeup.Send(w.progress)
+	if s.mu.trailing != nil {
+		s.mu.durable, s.mu.trailing = *s.mu.trailing, nil
+	}
+	s.mu.Unlock()
+	s.quota.release(b)
+	wakeup.Send(s.progress)
 }
 
-// release returns the memory of a batch to the budget.
-func (w *Writer) release(b *batch) {
-	for _, l := range b.larges {
-		w.unref(l)
-	}
-	w.returnToShare(b.reserved)
-	b.free()
+// acknowledged returns how far the stream is durable, and its receipt.
+func (s *sender) acknowledged() (durable changefeed.Reached, receipt event.Position) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.durable, s.mu.receipt
 }
 
-// unref drops a reference to a large value.
-func (w *Writer) unref(l *largeLine) {
-	if l.refs.Add(-1) > 0 {
-		return
-	}
-	w.returnToShare(l.shared)
-	if l.common > 0 {
-		w.target.Budget.Release(l.common)
-		w.meter.Buffered.Add(-l.common)
+// push queues a batch.
+func (s *sender) push(b *batch) {
+	s.mu.Lock()
+	s.mu.queue = append(s.mu.queue, b)
+	s.mu.Unlock()
+	wakeup.Send(s.wake)
+}
+
+// advance records progress without messages. It is durable as soon as the batches before it are.
+func (s *sender) advance(reached changefeed.Reached) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch n := len(s.mu.queue); {
+	case n > 0:
+		s.mu.queue[n-1].Last = reached
+	case s.mu.busy:
+		s.mu.trailing = &reached
+	default:
+		s.mu.durable = reached
 	}
 }
 
-// returnToShare returns n bytes to the share.
-func (w *Writer) returnToShare(n int64) {
-	w.share.Give(n)
-	w.meter.Buffered.Add(-n)
-}
-
-// enqueue queues the current batch for the sender. The writer may take a batch back that isn't
-// full: see reclaimBatch.
-func (w *Writer) enqueue() {
-	b := w.cur
-	w.cur = nil
-	w.returnToShare(b.reserved - min(b.memoryUsed(), b.reserved))
-	b.reserved = min(b.memoryUsed(), b.reserved)
-	b.Last = w.reached
-	w.mu.Lock()
-	w.mu.queue = append(w.mu.queue, b)
-	w.mu.Unlock()
-	wakeup.Send(w.wake)
-}
-
-// enqueueFull queues the current batch, which is full, as soon as no other batch is waiting in the queue.
-func (w *Writer) enqueueFull(ctx context.Context) error {
-	w.counts.publish(w.meter)
-	for {
-		w.mu.Lock()
-		ready := len(w.mu.queue)
-		w.mu.Unlock()
-		if ready == 0 {
-			w.cur.flushed = false
-			w.enqueue()
-			return nil
-		}
-		if err := w.wait(ctx); err != nil {
-			return err
-		}
+// hurry ends the lingering of the queued batches.
+func (s *sender) hurry() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, b := range s.mu.queue {
+		b.flushed = false
 	}
+	wakeup.Send(s.wake)
+}
+
+// queued returns the number of batches that wait for their append.
+func (s *sender) queued() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.mu.queue)
 }
 
 // reclaimBatch removes the newest flushed batch from the queue, so that more can be added to it. It
 // returns nil if the sender already has it.
-func (w *Writer) reclaimBatch() *batch {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	n := len(w.mu.queue)
-	if n == 0 || !w.mu.queue[n-1].flushed {
+func (s *sender) reclaimBatch() *batch {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := len(s.mu.queue)
+	if n == 0 || !s.mu.queue[n-1].flushed {
 		return nil
 	}
-	b := w.mu.queue[n-1]
-	w.mu.queue = w.mu.queue[:n-1]
+	b := s.mu.queue[n-1]
+	s.mu.queue = s.mu.queue[:n-1]
 	return b
 }
 
 // idle reports whether the sender has nothing to do.
-func (w *Writer) idle() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return len(w.mu.queue) == 0 && !w.mu.busy
+func (s *sender) idle() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.mu.queue) == 0 && !s.mu.busy
 }
 
 // waitStep is the interval at which an ongoing wait is added to the meter.
 const waitStep = 100 * time.Millisecond
 
-// wait waits until the sender makes progress. The meter counts the time as a wait for the sink,
-// except for the time in which the bandwidth limit held the sender back, which counts as a wait for
-// the quota. If the share leaves less than a quarter of a batch, all of the time counts for the
-// quota.
-func (w *Writer) wait(ctx context.Context) error {
+// awaitProgress waits until the sender takes or finishes a batch. Now and then it reports how many ns it has waited,
+// and for how many of them the bandwidth limit held the sender back.
+func (s *sender) awaitProgress(ctx context.Context, report func(all, limited int64)) error {
 	timer := time.NewTimer(waitStep)
 	defer timer.Stop()
 	for {
-		begin, limited := time.Now(), w.limit.waited.Load()
+		begin, limited := time.Now(), s.limit.waited.Load()
 		var over bool
 		var err error
 		select {
-		case <-w.progress:
+		case <-s.progress:
 			over = true
-		case <-w.failed:
-			err = w.Err()
+		case <-s.failed:
+			err = s.failure()
 		case <-ctx.Done():
 			err = ctx.Err()
 		case <-timer.C:
 			timer.Reset(waitStep)
 		}
-		w.countWait(int64(time.Since(begin)), w.limit.since(begin, limited))
+		report(int64(time.Since(begin)), s.limit.since(begin, limited))
 		if over || err != nil {
 			return err
 		}
 	}
 }
 
-func (w *Writer) countWait(all, limited int64) {
-	w.counts.waited += all
-	if w.target.Budget.Total() > 0 && w.batchTarget() < int64(w.batchBytes)/4 {
-		limited = all
+// failure returns the first failure, or nil.
+func (s *sender) failure() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.err
+}
+
+// fail records the first failure and returns it.
+func (s *sender) fail(err error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.mu.err != nil {
+		return s.mu.err
 	}
-	limited = min(limited, all)
-	w.meter.WaitQuota.Add(limited)
-	w.meter.WaitSink.Add(all - limited)
-}
-
-// batchTarget is the size at which a batch is full. Two batches must fit into the share.
-func (w *Writer) batchTarget() int64 { return min(int64(w.batchBytes), w.share.Limit()/2) }
-
-// limiter limits the bytes sent per second, and measures how long that makes the sender wait.
-type limiter struct {
-	rate wait.Rate
-	// waited is the total duration of finished waits, in ns. begun is the start of the current
-	// wait, ns since 1970, or 0.
-	waited atomic.Int64
-	begun  atomic.Int64
-}
-
-// wait waits until n more bytes may be sent.
-func (l *limiter) wait(ctx context.Context, n int) error {
-	ahead := l.rate.Delay(int64(n))
-	if ahead == 0 {
-		return nil
+	var failure *changefeed.Error
+	if !errors.As(err, &failure) {
+		failure = &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeInternal, Err: err,
+			What: "the sink failed", Action: "it is tried again; if that continues report it with the log"}
 	}
-	now := time.Now()
-	l.begun.Store(now.UnixNano())
-	defer func() {
-		l.begun.Store(0)
-		l.waited.Add(int64(time.Since(now)))
-	}()
-	return wait.For(ctx, ahead)
+	s.mu.err = failure
+	s.ended.Store(true)
+	close(s.failed)
+	return failure
 }
 
-// since returns how long the limiter has waited since begin. waited is the value of l.waited at
-// begin.
-func (l *limiter) since(begin time.Time, waited int64) int64 {
-	d := l.waited.Load() - waited
-	if at := l.begun.Load(); at != 0 {
-		d += time.Now().UnixNano() - max(at, begin.UnixNano())
+// failUnless makes err the writer's failure, unless the caller's ctx has ended.
+func (s *sender) failUnless(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return err
 	}
-	return max(d, 0)
+	return s.fail(err)
 }
 
-// counts are the filling goroutine's counters. They are added to the meter now and then.
-type counts struct {
-	events, mutations, filtered uint64
-	encoding                    int64
-	waited                      int64 // ns spent in waits, which don't count as encoding
-	calls                       uint64
-}
-
-// publishEvery is the number of events after which the counts are published.
-const publishEvery = 1024
-
-func (c *counts) publish(m *changefeed.Meter) {
-	m.Events.Add(c.events)
-	m.Mutations.Add(c.mutations)
-	m.Filtered.Add(c.filtered)
-	m.Encoding.Add(c.encoding)
-	*c = counts{waited: c.waited, calls: c.calls}
+// usable returns an error if the writer has failed or was closed.
+func (s *sender) usable() error {
+	if s.ended.Load() {
+		return s.failure()
+	}
+	return nil
 }

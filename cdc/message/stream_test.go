@@ -416,7 +416,7 @@ func TestAHangingSinkHoldsUpNobodyElse(t *testing.T) {
 			t.Error(err)
 		}
 		for _, w := range hanging {
-			w.fail(fmt.Errorf("the test ends"))
+			w.sender.fail(fmt.Errorf("the test ends"))
 		}
 		synctest.Wait()
 		for _, w := range hanging {

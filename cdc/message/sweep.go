@@ -24,17 +24,16 @@ type Listing func(ctx context.Context, visit func(*Message) error) (lacks string
 const sweptAtOnce = 20000
 
 // listRecords waits until the sink has all messages so far, and returns their listing.
-func (w *Writer) listRecords(ctx context.Context) (Listing, error) {
-	lister, ok := w.appender.(Lister)
-	if !ok {
+func (s *stateWriter) listRecords(ctx context.Context) (Listing, error) {
+	if s.lister == nil {
 		return func(context.Context, func(*Message) error) (string, error) {
 			return "the sink can't be read", nil
 		}, nil
 	}
-	if err := w.Sync(ctx); err != nil {
+	if err := s.out.sync(ctx); err != nil {
 		return nil, err
 	}
-	return lister.List(ctx)
+	return s.lister.List(ctx)
 }
 
 // sweep appends a removal for each key that has a value in the listing and doesn't exist, or that the
@@ -43,13 +42,13 @@ func (w *Writer) listRecords(ctx context.Context) (Listing, error) {
 // The writer's progress stays before the cause until the sweep is done, so the next owner repeats one
 // that broke off. Keys are checked whenever too many are held. A key whose removal comes later in the
 // listing may then get a second one.
-func (w *Writer) sweep(ctx context.Context, records Listing, why string) error {
+func (s *stateWriter) sweep(ctx context.Context, records Listing, why string) error {
 	live, size := map[string][]byte{}, 0 // Redis keys by the records' keys
 	check := func() error {
 		keys := slices.SortedFunc(maps.Values(live), bytes.Compare)
 		clear(live)
 		size = 0
-		return w.readStates(ctx, slices.CompactFunc(keys, bytes.Equal), false)
+		return s.readKeys(ctx, slices.CompactFunc(keys, bytes.Equal), false)
 	}
 	lacks, err := records(ctx, func(m *Message) error {
 		key, known := live[string(m.Key)]
@@ -75,13 +74,13 @@ func (w *Writer) sweep(ctx context.Context, records Listing, why string) error {
 	if err != nil || lacks == "" {
 		return err
 	}
-	return w.leftovers(ctx, why+", and "+lacks)
+	return s.leftovers(ctx, why+", and "+lacks)
 }
 
 // leftovers tells people that readers may keep keys that are gone.
-func (w *Writer) leftovers(ctx context.Context, why string) error {
-	if w.target.Leftovers == nil {
+func (s *stateWriter) leftovers(ctx context.Context, why string) error {
+	if s.target.Leftovers == nil {
 		return nil
 	}
-	return w.target.Leftovers(ctx, why)
+	return s.target.Leftovers(ctx, why)
 }

@@ -14,14 +14,13 @@ type TableLimiter interface {
 }
 
 // limitOf returns the maximum length of a key's state record.
-func (w *Writer) limitOf(ctx context.Context, key []byte) (int, error) {
-	limiter, ok := w.appender.(TableLimiter)
-	if !ok {
-		return w.maxBytes, nil
+func (s *stateWriter) limitOf(ctx context.Context, key []byte) (int, error) {
+	if s.tables == nil {
+		return s.out.maxBytes, nil
 	}
 	table, ok := event.Table(key)
 	if !ok {
 		table = nil
 	}
-	return limiter.TableBytes(ctx, table)
+	return s.tables.TableBytes(ctx, table)
 }

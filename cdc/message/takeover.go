@@ -16,7 +16,7 @@ func (w *Writer) takeOver(o *Options) {
 	if w.states != nil {
 		// Each cluster removes expired keys at its own time. A snapshot replaces this sweep by its own.
 		if w.resume.After.IsZero() {
-			w.states.sweep = "keys may have expired while another cluster wrote the records"
+			w.states.sweepReason = "keys may have expired while another cluster wrote the records"
 		}
 		return
 	}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
@@ -72,86 +70,74 @@ const DefaultBatchBytes = 1 << 20
 // messages were queued. A line that is larger than the common half passes through it alone. Arenas
 // grow as they fill, so a batch takes up to a quarter more memory than is counted.
 //
-// Two goroutines: the caller fills batches, and the sender appends them. They exchange batches
-// through mu.queue.
+// The Writer encodes changes itself, and leaves records of state to a stateWriter. Both give their
+// messages to the filler, on the caller's goroutine. The sender appends the batches on another one.
 type Writer struct {
-	target     changefeed.Target
-	meter      *changefeed.Meter
-	share      *changefeed.Share
-	appender   Appender
-	auditor    Auditor
+	target  changefeed.Target
+	resume  changefeed.Resume
+	auditor Auditor
+	sender  *sender
+	out     *filler
+	states  *stateWriter // nil unless the records are changefeed.States
+
 	matcher    *Matcher
 	debezium   bool
 	digests    bool
 	tombstones bool
 	compacted  bool
 	large      changefeed.Large
-	masks      *masks // nil if nothing is hidden
-	maxBytes   int
-	batchBytes int
-	resume     changefeed.Resume
+	fixed      int // see fixedBytes
+	// elementBytes is an upper bound for the length that each element adds to a line.
+	elementBytes   int
+	digestsPerLine int
 
-	// State of the filling goroutine: the end of the stream so far.
+	// The end of the stream of changes so far.
 	end        streamEnd
 	ignoredEnd streamEnd // the end that Target.Rewind ignores; a snapshot may still continue from it
 	started    bool      // the writer has written something since it was opened
-	reached    changefeed.Reached
-	chain      bool // reached.Chain is known
+	chain      bool      // out.reached.Chain is known
 	snap       snapshotState
-	run        []event.Digest // digests of the mutations that are being left out
-	cur        *batch
-	// fixed is an upper bound for the length of a line, without its elements and the keys and
-	// values that a user gave. elementBytes is an upper bound for the additional length of each
-	// element.
-	fixed, elementBytes int
-	digestsPerLine      int
-	scratch             event.Scratch
-	lines               event.Lines
-	counts              counts
-	states              *states // nil unless the records are changefeed.States
-
-	mu struct {
-		sync.Mutex
-		queue   []*batch // batches ready for the sender, oldest first
-		busy    bool     // a batch is being appended
-		durable changefeed.Reached
-		receipt event.Position // see checkReceipt
-		// trailing is progress without messages since the batch that is being appended.
-		trailing *changefeed.Reached
-		err      error
-		closed   bool
-	}
 	// predecessor is for the first line of a stream that was taken over; otherwise nil.
 	predecessor *event.Predecessor
 
-	limit    limiter
-	lingers  time.Duration
-	began    time.Time     // used by the sender: when it took the last batch
-	took     time.Duration // used by the sender: moving average of the appends' durations
-	wake     chan struct{} // tells the sender to look at the queue
-	progress chan struct{} // tells the filling goroutine that the sender took or finished a batch
-	failed   chan struct{}
-	ended    atomic.Bool // failed, or closed
-	stop     context.CancelFunc
-	done     chan struct{}
+	run     []event.Digest // digests of the mutations that are being left out
+	scratch event.Scratch
+	lines   event.Lines
 }
+
+// fixedBytes returns an upper bound for the length of a line, without its elements, keys and values.
+func fixedBytes(t *changefeed.Target) int { return 900 + 6*(4*len(t.Cluster)+len(t.Spec.Namespace)) }
 
 // NewWriter returns a writer that continues a partition's stream at o.Tail. An error is a
 // *changefeed.Error, and the Appender is then closed.
 func NewWriter(ctx context.Context, o Options) (*Writer, error) {
-	w, err := newWriter(o)
+	o.setDefaults()
+	w, err := newWriter(&o)
 	if err != nil {
 		return nil, errors.Join(err, o.Appender.Close())
 	}
-	running, stop := context.WithCancel(context.WithoutCancel(ctx))
-	w.stop = stop
-	go w.send(running)
+	receipt := checkReceipt(&w.resume, o.Target.Receipts)
+	w.takeOver(&o)
+	w.digests = w.digests || w.target.Inherited != nil && o.Target.Spec.Filter.IsZero() // the chain stays verifiable
+	w.sender.start(ctx, w.out.reached, receipt, o.Auditor)
 	return w, nil
 }
 
-func newWriter(o Options) (*Writer, error) {
-	spec := o.Target.Spec
-	matcher, err := Compile(spec.Filter, o.Target.Cluster)
+func (o *Options) setDefaults() {
+	if o.BatchBytes <= 0 {
+		o.BatchBytes = DefaultBatchBytes
+	}
+	if o.Target.Budget == nil {
+		o.Target.Budget = changefeed.NewBudget(64 << 20)
+	}
+	if o.Target.Meter == nil {
+		o.Target.Meter = new(changefeed.Meter)
+	}
+}
+
+func newWriter(o *Options) (*Writer, error) {
+	t, spec := &o.Target, o.Target.Spec
+	matcher, err := Compile(spec.Filter, t.Cluster)
 	if err != nil {
 		return nil, &changefeed.Error{Stage: changefeed.StageDecode, Code: changefeed.CodeSinkConfig, Final: true,
 			What: "the changefeed's filter can't be used", Action: "update the changefeed's filter", Err: err}
@@ -160,51 +146,44 @@ func newWriter(o Options) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	at, err := o.Tail.read(o.Tombstones)
-	if err != nil && !o.Target.Rewind {
+	hidden.countIn(t.Meter)
+	end, err := o.Tail.read(o.Tombstones)
+	if err != nil && !t.Rewind {
 		return nil, err
 	}
-	at.resume.Expired, at.resume.Inherits, at.resume.Store = o.Tail.Expired, o.Tail.Inherits, o.Tail.Store
-	w := &Writer{target: o.Target, appender: o.Appender, matcher: matcher, debezium: spec.Format == changefeed.Debezium, digests: spec.Digests,
-		tombstones: o.Tombstones, compacted: o.Compacted, large: spec.FittingLarge(), masks: hidden, maxBytes: max(o.Appender.MaxBytes(), MinMaxBytes), batchBytes: o.BatchBytes, resume: at.resume, end: at,
-		wake: make(chan struct{}, 1), progress: make(chan struct{}, 1), failed: make(chan struct{}), done: make(chan struct{})}
-	w.chain, w.lines.PlainKeys = at.resume.ChainKnown, spec.PlainKeys
-	w.reached = changefeed.Reached{Position: at.resume.After, Chain: at.resume.Chain, History: at.resume.History, Time: at.resume.Time}
-	if o.Tail.Inherits {
-		w.reached = inherited(&o.Target)
+	memory := &quota{budget: t.Budget, share: t.Budget.Join(), meter: t.Meter}
+	w := &Writer{
+		target: *t, auditor: o.Auditor, sender: newSender(o.Appender, memory, spec.BandwidthBytes, o.Linger),
+		matcher: matcher, debezium: spec.Format == changefeed.Debezium, digests: spec.Digests,
+		tombstones: o.Tombstones, compacted: o.Compacted, large: spec.FittingLarge(),
+		fixed: fixedBytes(t), elementBytes: 60 + 6*len(t.Cluster),
 	}
-	if o.Target.Rewind {
-		w.ignoredEnd = at
-		w.end, w.chain, w.reached = streamEnd{}, false, changefeed.Reached{}
+	w.out = &filler{
+		sender: w.sender, quota: memory, maxBytes: max(o.Appender.MaxBytes(), MinMaxBytes), batchBytes: o.BatchBytes,
 	}
-	w.mu.durable = w.reached
-	w.setDefaults()
-	w.masks.countIn(w.meter)
-	w.share = w.target.Budget.Join()
-	w.limit.rate.PerSecond, w.lingers = spec.BandwidthBytes, o.Linger
-	w.meter.Linger.Store(int64(o.Linger))
-	w.elementBytes = 60 + 6*len(o.Target.Cluster)
-	w.fixed = 900 + 6*(4*len(o.Target.Cluster)+len(spec.Namespace))
+	w.lines.PlainKeys = spec.PlainKeys
+	w.digestsPerLine = min(max((w.out.maxBytes-w.fixed)/digestBytes, 1), mostDigests)
+	w.continueAt(end, &o.Tail)
 	if spec.Records == changefeed.States {
-		w.openStates(&o)
+		w.states = newStateWriter(o, w.out, matcher, hidden)
+		w.states.amend(&w.resume)
 	}
-	w.auditor, w.resume.Lost = o.Auditor, o.Tail.Lost
-	w.checkReceipt()
-	w.takeOver(&o)
-	w.digests = w.digests || w.target.Inherited != nil && spec.Filter.IsZero() // the chain stays verifiable
-	w.digestsPerLine = min(max((w.maxBytes-w.fixed)/digestBytes, 1), mostDigests)
 	return w, nil
 }
 
-func (w *Writer) setDefaults() {
-	if w.batchBytes <= 0 {
-		w.batchBytes = DefaultBatchBytes
+// continueAt sets the end of the stream, which was read from tail.
+func (w *Writer) continueAt(end streamEnd, tail *Tail) {
+	r := &end.resume
+	r.Expired, r.Inherits, r.Store, r.Lost = tail.Expired, tail.Inherits, tail.Store, tail.Lost
+	w.resume = *r
+	if w.target.Rewind {
+		w.ignoredEnd = end
+		return
 	}
-	if w.target.Budget == nil {
-		w.target.Budget = changefeed.NewBudget(64 << 20)
-	}
-	if w.meter = w.target.Meter; w.meter == nil {
-		w.meter = new(changefeed.Meter)
+	w.end, w.chain = end, r.ChainKnown
+	w.out.reached = changefeed.Reached{Position: r.After, Chain: r.Chain, History: r.History, Time: r.Time}
+	if tail.Inherits {
+		w.out.reached = inherited(&w.target)
 	}
 }
 
@@ -213,106 +192,44 @@ func (w *Writer) Resume() changefeed.Resume { return w.resume }
 
 // Durable returns the progress up to which the sink has everything durably.
 func (w *Writer) Durable() changefeed.Reached {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.mu.durable
+	durable, _ := w.sender.acknowledged()
+	return durable
 }
 
 // Failed returns a channel that is closed at the first failure.
-func (w *Writer) Failed() <-chan struct{} { return w.failed }
+func (w *Writer) Failed() <-chan struct{} { return w.sender.failed }
 
 // Err returns the first failure, a *changefeed.Error, or nil if there is none.
-func (w *Writer) Err() error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.mu.err
-}
+func (w *Writer) Err() error { return w.sender.failure() }
 
-// fail records the first failure and returns it.
-func (w *Writer) fail(err error) error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.mu.err != nil {
-		return w.mu.err
+// Hurry implements changefeed.HurriedWriter.
+func (w *Writer) Hurry() { w.sender.hurry() }
+
+// Flush starts the writing of all accepted events without waiting for more.
+func (w *Writer) Flush(ctx context.Context) error {
+	if err := w.sender.usable(); err != nil {
+		return err
 	}
-	var failure *changefeed.Error
-	if !errors.As(err, &failure) {
-		failure = &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeInternal, What: "the sink failed", Err: err,
-			Action: "it is tried again; if that continues report it with the log"}
+	if w.states != nil {
+		if err := w.states.flush(ctx); err != nil {
+			return err
+		}
 	}
-	w.mu.err = failure
-	w.ended.Store(true)
-	close(w.failed)
-	return failure
+	w.out.flush()
+	return nil
 }
 
 // Close ends the writer and drops the messages that weren't written. It cancels the running append,
 // waits for it to return, and closes the Appender.
 func (w *Writer) Close() error {
-	w.mu.Lock()
-	again := w.mu.closed
-	w.mu.closed = true
-	w.ended.Store(true)
-	if w.mu.err == nil {
-		w.mu.err = &changefeed.Error{Stage: changefeed.StageNone, Code: changefeed.CodeInternal, What: "the writer was closed", Action: "open another one"}
-	}
-	w.mu.Unlock()
-	if again {
-		<-w.done
+	if first := w.sender.close(); !first {
 		return nil
 	}
-	w.stop()
-	<-w.done
-	w.dropAll()
-	w.share.Leave()
-	w.counts.publish(w.meter)
-	if err := w.appender.Close(); err != nil {
-		return fmt.Errorf("changefeed %s, partition %d: close the sink's stream: %w", w.target.Spec.ID, w.target.Partition, err)
-	}
-	return nil
-}
-
-// dropAll drops the batches that weren't written.
-func (w *Writer) dropAll() {
-	w.mu.Lock()
-	queue := w.mu.queue
-	w.mu.queue = nil
-	w.mu.Unlock()
-	if w.cur != nil {
-		queue = append(queue, w.cur)
-		w.cur = nil
-	}
-	for _, b := range queue {
-		w.release(b)
-	}
-}
-
-// Flush starts the writing of all accepted events without waiting for more.
-func (w *Writer) Flush(ctx context.Context) error {
-	if err := w.usable(); err != nil {
-		return err
-	}
-	if w.states != nil {
-		if err := w.flushStates(ctx); err != nil {
-			return err
-		}
-	}
-	w.counts.publish(w.meter)
-	if w.cur != nil && len(w.cur.Messages) > 0 {
-		w.cur.flushed = true
-		w.enqueue()
-		return nil
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	reached := w.reached
-	switch n := len(w.mu.queue); {
-	case n > 0:
-		w.mu.queue[n-1].Last = reached
-	case w.mu.busy:
-		w.mu.trailing = &reached
-	default:
-		w.mu.durable = reached
+	w.out.close()
+	w.out.quota.share.Leave()
+	if err := w.sender.appender.Close(); err != nil {
+		return fmt.Errorf("changefeed %s, partition %d: close the sink's stream: %w",
+			w.target.Spec.ID, w.target.Partition, err)
 	}
 	return nil
 }
