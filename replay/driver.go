@@ -5,17 +5,17 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed"
-	"github.com/zankv/zankv/cdc/sink"
+	"github.com/zankv/zankv/cdc/sink/registry"
 )
 
-func init() { sink.Register(Scheme, driver) }
+func init() { registry.Register(Scheme, driver) }
 
 // driver lets the changefeeds of a process write into other clusters. All its sinks confirm over
 // one client of the process's own cluster.
-func driver(o sink.Options) sink.Driver {
+func driver(o registry.Options) registry.Driver {
 	home := []grpc.DialOption{o.TLS.Own().Option(), direct.PinTo(o.Cluster)}
 	own := NewClient(ClientOptions{Nodes: o.Nodes, Dial: home, Logger: o.Logger})
-	return sink.Driver{
+	return registry.Driver{
 		Open: func(s *changefeed.Spec) (changefeed.Sink, error) {
 			c, err := ParseURI(s.SinkURI)
 			if err != nil {
@@ -27,7 +27,7 @@ func driver(o sink.Options) sink.Driver {
 			if err == nil {
 				opened.elsewhere = s.Runner == changefeed.RunBySyncer
 			}
-			return sink.Opened(opened, err)
+			return registry.Opened(opened, err)
 		},
 		Close: own.Close,
 	}

@@ -1,14 +1,12 @@
 // Package sink knows every kind of sink, for processes that run or check changefeeds.
 //
-// Most are always there. Another sink registers itself, as database/sql's drivers do: a program that imports package replay can write into other clusters (zankv://).
+// It registers most of them itself. A program that also imports package replay can write into other clusters
+// (zankv://).
 package sink
 
 import (
 	"context"
 	"errors"
-	"log/slog"
-	"maps"
-	"sync"
 
 	"google.golang.org/grpc"
 
@@ -20,96 +18,50 @@ import (
 	"github.com/zankv/zankv/cdc/sink/jetstream"
 	"github.com/zankv/zankv/cdc/sink/parquet"
 	"github.com/zankv/zankv/cdc/sink/redisstream"
+	"github.com/zankv/zankv/cdc/sink/registry"
 	"github.com/zankv/zankv/cdc/sink/webhook"
 )
 
-// Options describe the process and its cluster to the sinks.
-type Options struct {
-	// Cluster is the id of the source cluster. Nodes are gRPC addresses of its nodes, host:port. A
-	// sink that writes into another cluster confirms to them the changes that arrived there.
-	Cluster string
-	Nodes   []string
-	Logger  *slog.Logger
-	// Dial are further options for an archive's connections to Nodes.
-	Dial []grpc.DialOption
-	// TLS is that of the node, for connections to Nodes and to other clusters. It may be nil.
-	TLS direct.NodeTLS
+func init() {
+	registry.Register("kafka", kafkaDriver)
+	registry.Register("file", archiveDriver)
+	registry.Register("s3", bucketDriver)
+	registry.Register(redisstream.Scheme, plainDriver(redisstream.New))
+	registry.Register(redisstream.SchemeTLS, plainDriver(redisstream.New))
+	registry.Register("http", plainDriver(webhook.New))
+	registry.Register("https", plainDriver(webhook.New))
+	registry.Register(jetstream.Scheme, plainDriver(jetstream.New))
 }
 
-// Driver has the functions of one kind of sink within a process.
-type Driver struct {
-	// Open creates the sink of a definition. It doesn't connect.
-	Open worker.OpenSink
-	// Check finds the errors in a definition that Open leaves out, without connecting. It is
-	// stricter with a new definition, whose Generation is 0, than with an existing one. nil: there
-	// are no such errors.
-	Check func(*changefeed.Spec) error
-	// Close ends what the process's sinks share. nil: nothing.
-	Close func() error
-}
-
-var drivers = struct {
-	sync.Mutex
-	all map[string]func(Options) Driver
-}{all: map[string]func(Options) Driver{
-	"kafka": kafkaDriver, "file": archiveDriver, "s3": bucketDriver, redisstream.Scheme: redisDriver, redisstream.SchemeTLS: redisDriver,
-	"http": webhookDriver, "https": webhookDriver, jetstream.Scheme: natsDriver,
-}}
-
-// Register makes a kind of sink available under its URI's scheme. A driver's package calls it from
-// init. A second driver for a scheme is a mistake in the program, and panics.
-func Register(scheme string, driver func(Options) Driver) {
-	drivers.Lock()
-	defer drivers.Unlock()
-	if _, twice := drivers.all[scheme]; twice {
-		panic("sinks: a second driver for " + scheme + "://")
-	}
-	drivers.all[scheme] = driver
-}
-
-func kafkaDriver(o Options) Driver {
-	return Driver{
-		Open:  func(s *changefeed.Spec) (changefeed.Sink, error) { return Opened(kafka.OpenSpec(s, o.Logger)) },
+func kafkaDriver(o registry.Options) registry.Driver {
+	return registry.Driver{
+		Open:  func(s *changefeed.Spec) (changefeed.Sink, error) { return registry.Opened(kafka.OpenSpec(s, o.Logger)) },
 		Check: func(s *changefeed.Spec) error { return kafka.CheckSpec(s, o.Cluster) },
 	}
 }
 
-func archiveDriver(o Options) Driver {
-	return Driver{Open: func(s *changefeed.Spec) (changefeed.Sink, error) {
+func archiveDriver(o registry.Options) registry.Driver {
+	return registry.Driver{Open: func(s *changefeed.Spec) (changefeed.Sink, error) {
 		own := []grpc.DialOption{o.TLS.Own().Option(), direct.PinTo(o.Cluster)}
 		source := &archive.Source{Nodes: o.Nodes, Dial: append(own, o.Dial...)}
-		return Opened(archive.New(s, archive.Options{Logger: o.Logger, Source: source}))
+		return registry.Opened(archive.New(s, archive.Options{Logger: o.Logger, Source: source}))
 	}}
 }
 
-func bucketDriver(o Options) Driver {
+func bucketDriver(o registry.Options) registry.Driver {
 	lines := archiveDriver(o)
-	return Driver{Open: func(s *changefeed.Spec) (changefeed.Sink, error) {
+	return registry.Driver{Open: func(s *changefeed.Spec) (changefeed.Sink, error) {
 		if parquet.Is(s.SinkURI) {
-			return Opened(parquet.New(s))
+			return registry.Opened(parquet.New(s))
 		}
 		return lines.Open(s)
 	}}
 }
 
-func redisDriver(Options) Driver {
-	return Driver{Open: func(s *changefeed.Spec) (changefeed.Sink, error) { return Opened(redisstream.New(s)) }}
-}
-
-func webhookDriver(Options) Driver {
-	return Driver{Open: func(s *changefeed.Spec) (changefeed.Sink, error) { return Opened(webhook.New(s)) }}
-}
-
-func natsDriver(Options) Driver {
-	return Driver{Open: func(s *changefeed.Spec) (changefeed.Sink, error) { return Opened(jetstream.New(s)) }}
-}
-
-// Opened prevents a nil pointer from becoming a non-nil interface.
-func Opened[S changefeed.Sink](sink S, err error) (changefeed.Sink, error) {
-	if err != nil {
-		return nil, err
-	}
-	return sink, nil
+// plainDriver is for a sink that needs nothing but its definition.
+func plainDriver[S changefeed.Sink](open func(*changefeed.Spec) (S, error)) func(registry.Options) registry.Driver {
+	d := registry.Driver{Open: func(s *changefeed.Spec) (changefeed.Sink, error) { return registry.Opened(open(s)) }}
+	return func(registry.Options) registry.Driver { return d }
 }
 
 // Set holds the functions of all sinks. The maps are keyed by the scheme of the sink's URI.
@@ -126,16 +78,13 @@ type Set struct {
 
 // All returns the registered sinks for a process of a cluster. They connect when they are first
 // used.
-func All(o Options) Set {
-	drivers.Lock()
-	all := maps.Clone(drivers.all)
-	drivers.Unlock()
+func All(o registry.Options) Set {
 	set := Set{Open: map[string]worker.OpenSink{}, Check: map[string]func(context.Context, *changefeed.Spec) error{}}
 	var closes []func() error
-	for scheme, driver := range all {
+	for scheme, driver := range registry.Drivers() {
 		d := driver(o)
 		set.Open[scheme] = d.Open
-		set.Check[scheme] = func(_ context.Context, s *changefeed.Spec) error { return d.check(s) }
+		set.Check[scheme] = func(_ context.Context, s *changefeed.Spec) error { return check(&d, s) }
 		if d.Close != nil {
 			closes = append(closes, d.Close)
 		}
@@ -153,7 +102,7 @@ func All(o Options) Set {
 }
 
 // check opens the sink, which reads its URI and the files that this names, and then checks the rest.
-func (d *Driver) check(s *changefeed.Spec) error {
+func check(d *registry.Driver, s *changefeed.Spec) error {
 	sink, err := d.Open(s)
 	if err != nil {
 		return err

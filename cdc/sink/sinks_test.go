@@ -11,11 +11,12 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/sink"
+	"github.com/zankv/zankv/cdc/sink/registry"
 	_ "github.com/zankv/zankv/replay" // the sink zankv://
 )
 
 func all(t *testing.T) sink.Set {
-	set := sink.All(sink.Options{Cluster: "dc-a", Nodes: []string{"127.0.0.1:1"}})
+	set := sink.All(registry.Options{Cluster: "dc-a", Nodes: []string{"127.0.0.1:1"}})
 	t.Cleanup(func() {
 		if err := set.Close(); err != nil {
 			t.Error(err)

@@ -17,6 +17,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/duration"
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/sink"
+	"github.com/zankv/zankv/cdc/sink/registry"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/systemd"
 	"github.com/zankv/zankv/cluster/auth/access"
@@ -148,7 +149,7 @@ func runNode(c *cli.Context) (err error) {
 	}
 	var node *datanode.Node
 	tls := datanode.TLSOf(&node)
-	known := sink.All(sink.Options{
+	known := sink.All(registry.Options{
 		Cluster: conf.ClusterID, Nodes: []string{net.JoinHostPort(advertise, strconv.Itoa(conf.GRPCPort))}, Logger: log,
 		TLS: tls,
 	})

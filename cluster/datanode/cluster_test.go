@@ -21,6 +21,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cdc/sink"
+	"github.com/zankv/zankv/cdc/sink/registry"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/mem"
 	"github.com/zankv/zankv/cluster/memory"
@@ -122,7 +123,7 @@ func (c *testCluster) start(dir string, off bool) *testNode {
 	c.t.Helper()
 	l := Listeners{Redis: c.listen(), HTTP: c.listen(), GRPC: c.listen(), Raft: c.listen()}
 	l.Namespace = map[string]net.Listener{"default": c.listen()}
-	known := sink.All(sink.Options{Cluster: "dc-a", Nodes: []string{l.GRPC.Addr().String()}, Dial: c.dialOptions()})
+	known := sink.All(registry.Options{Cluster: "dc-a", Nodes: []string{l.GRPC.Addr().String()}, Dial: c.dialOptions()})
 	known.Open["record"] = func(*changefeed.Spec) (changefeed.Sink, error) { return c.sink, nil }
 	known.Check["record"] = func(context.Context, *changefeed.Spec) error { return nil }
 	opts := Options{

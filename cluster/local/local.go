@@ -28,6 +28,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cdc/sink"
+	"github.com/zankv/zankv/cdc/sink/registry"
 	"github.com/zankv/zankv/cluster/auth/audit"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/datanode"
@@ -300,7 +301,7 @@ func (c *Cluster) startNode(ctx, running context.Context, i int) error {
 	}
 	c.metas = append(c.metas, store)
 	var node *datanode.Node
-	known := sink.All(sink.Options{
+	known := sink.All(registry.Options{
 		Cluster: c.opts.ClusterID, Nodes: []string{addrs.GRPC}, Logger: c.opts.Logger,
 		TLS: datanode.TLSOf(&node),
 	})

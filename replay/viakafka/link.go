@@ -11,7 +11,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/kafka"
-	"github.com/zankv/zankv/cdc/sink"
+	"github.com/zankv/zankv/cdc/sink/registry"
 )
 
 // Is reports whether an address names a topic, and not the nodes of a cluster.
@@ -101,9 +101,9 @@ func join(address string, options url.Values) string {
 
 // Data nodes only store and show the definitions of links. They accept no scheme without a driver.
 func init() {
-	driver := func(sink.Options) sink.Driver { return sink.Driver{Open: openDefined} }
-	sink.Register(changefeed.ToKafka, driver)
-	sink.Register(changefeed.FromKafka, driver)
+	driver := func(registry.Options) registry.Driver { return registry.Driver{Open: openDefined} }
+	registry.Register(changefeed.ToKafka, driver)
+	registry.Register(changefeed.FromKafka, driver)
 }
 
 func openDefined(spec *changefeed.Spec) (changefeed.Sink, error) {

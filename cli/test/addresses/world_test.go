@@ -15,6 +15,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/sink"
+	"github.com/zankv/zankv/cdc/sink/registry"
 	backup "github.com/zankv/zankv/cli/backup/app"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/program"
@@ -43,7 +44,7 @@ func options(id string, nodes int) faults.Options {
 	return faults.Options{ID: id, Nodes: nodes, Partitions: 2, NoDriver: true,
 		Node: func(n *faults.Node, o *datanode.Options) {
 			dial := o.Dial
-			all := sink.All(sink.Options{
+			all := sink.All(registry.Options{
 				Cluster: id, Nodes: []string{n.GRPCAddress()}, TLS: func(direct.Dial) direct.Dial { return dial },
 			})
 			c := &o.Changefeeds

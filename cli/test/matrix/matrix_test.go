@@ -13,6 +13,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/sink"
+	"github.com/zankv/zankv/cdc/sink/registry"
 	_ "github.com/zankv/zankv/replay" // registers its sink
 )
 
@@ -125,7 +126,7 @@ func TestMatrixIsComplete(t *testing.T) {
 			}
 		}
 	}
-	sinks := sink.All(sink.Options{})
+	sinks := sink.All(registry.Options{})
 	defer sinks.Close()
 	for scheme := range sinks.Open {
 		if !slices.ContainsFunc(paths, func(p path) bool { return slices.Contains(p.schemes, scheme) }) {
@@ -134,7 +135,7 @@ func TestMatrixIsComplete(t *testing.T) {
 	}
 }
 
-// The manual has a line for each path, which names the kinds that it refuses and no others.
+// The manual has a line for each path, which names the kinds that it refuses or leaves out, and no others.
 func TestManualShowsRefusals(t *testing.T) {
 	root, err := testkit.Root()
 	if err != nil {
@@ -151,13 +152,13 @@ func TestManualShowsRefusals(t *testing.T) {
 				refused = append(refused, k.name)
 			}
 		}
+		omitted := "nothing"
 		if p.keysOnly {
-			refused = append(refused, "nothing, but it has only keys")
+			omitted = "function libraries; indexes"
+		} else if p.noIndexes {
+			omitted = "indexes"
 		}
-		if p.noIndexes {
-			refused = append(refused, "it leaves indexes out")
-		}
-		row := fmt.Sprintf("\n| %s | %s |", p.name, cmp.Or(strings.Join(refused, "; "), "nothing"))
+		row := fmt.Sprintf("\n| %s | %s | %s |", p.name, cmp.Or(strings.Join(refused, "; "), "nothing"), omitted)
 		if !strings.Contains(strings.ReplaceAll(string(page), "`", ""), row) {
 			t.Errorf("coverage.md lacks a row that begins with%s", row)
 		}

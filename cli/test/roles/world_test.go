@@ -19,6 +19,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 	"github.com/zankv/zankv/cdc/sink"
+	"github.com/zankv/zankv/cdc/sink/registry"
 	"github.com/zankv/zankv/cli/test/testnode"
 	"github.com/zankv/zankv/cluster/auth/audit"
 	hashes "github.com/zankv/zankv/cluster/auth/password"
@@ -205,7 +206,7 @@ func (c *cluster) startNode(host string) *datanode.Node {
 	ports.HTTP, n.http = c.listen(host)
 	ports.GRPC, n.grpc = c.listen(host)
 	ports.Raft, n.raft = c.listen(host)
-	sinks := sink.All(sink.Options{
+	sinks := sink.All(registry.Options{
 		Cluster: c.id, Nodes: []string{n.grpc}, Dial: []grpc.DialOption{c.from(host).Option()},
 	})
 	o := testnode.Options(c.id, n.dir, c.store, ports)

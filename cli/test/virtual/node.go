@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/zankv/zankv/cdc/sink"
+	"github.com/zankv/zankv/cdc/sink/registry"
 	"github.com/zankv/zankv/cli/test/testnode"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/engine"
@@ -74,7 +75,7 @@ func (n *node) options(t testing.TB, c *Cluster) datanode.Options {
 	if c.Disk != nil {
 		o.Memory.RowCache = -1
 	}
-	sinks := sink.All(sink.Options{Cluster: c.ID, Nodes: []string{n.grpc}, Dial: []grpc.DialOption{o.Dial.Option()}})
+	sinks := sink.All(registry.Options{Cluster: c.ID, Nodes: []string{n.grpc}, Dial: []grpc.DialOption{o.Dial.Option()}})
 	o.Changefeeds = datanode.Changefeeds{
 		Registry: c.store.Changefeeds(),
 		Sinks:    sinks.Open, Checks: sinks.Check, OpenArchive: sinks.OpenArchive, CloseSinks: sinks.Close,
