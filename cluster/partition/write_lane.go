@@ -66,8 +66,8 @@ func (l *lane) hasBlocked(req *command.Request) bool { return l.wait != nil && l
 
 const killedText = "ERR the client was killed; nothing was changed"
 
-// mayDrop reports whether the lane's next request can be left out. One that has begun has to finish, and one on the
-// whole namespace may have run in other partitions.
+// mayDrop reports whether the lane's next request can be left out. A request that has begun has to finish, and a
+// request on the whole namespace may have run in other partitions.
 func (l *lane) mayDrop(req *command.Request) bool {
 	return l.resume == nil && l.ahead == nil && !l.hasBlocked(req) && req.Spec.Scope != command.ScopeNamespace
 }

@@ -62,6 +62,13 @@ func withoutNamespace(command []byte) string {
 		"namespace:table:key, send AUTH <namespace> <password> first, or use the namespace's own port)"
 }
 
+// withoutTable returns the error for a key or cursor that doesn't have the given form. Programs match the text
+// before the hint.
+func withoutTable(command, key []byte, form string) string {
+	return fmt.Sprintf("%s (write it as %s; a table's name has 1 to %d bytes)",
+		withCommandAndKey(badTable, command, key), form, maxTable)
+}
+
 // notHere returns the error for a call that this node can neither run nor forward.
 func notHere(k *call, replica bool) string {
 	key := firstKey(k)

@@ -126,7 +126,7 @@ func splitKey(cmd, wire []byte) (namespace, key []byte, problem string) {
 	}
 	key = wire[colon+1:]
 	if table := bytes.IndexByte(key, ':'); table <= 0 || table > maxTable {
-		return nil, nil, withCommandAndKey(badTable, cmd, wire)
+		return nil, nil, withoutTable(cmd, wire, "namespace:table:key")
 	}
 	return wire[:colon], key, ""
 }

@@ -265,7 +265,7 @@ func TestSharedPort(t *testing.T) {
 		c.want("-invalid arguments : ERR handle command MGET, other:t:1\r\n", "MGET", "default:t:1", "other:t:1")
 		c.want("-invalid redis key : ERR handle command GET"+keyHint, "GET", "nocolon")
 		c.want("-invalid redis key : ERR handle command GET"+keyHint, "GET", ":t:k")
-		c.want("-invalid table name : ERR handle command GET, default:k\r\n", "GET", "default:k")
+		c.want("-invalid table name : ERR handle command GET, default:k"+tableHint, "GET", "default:k")
 		c.want("-"+unboundCommand+"\r\n", "DBSIZE")
 		c.want("-"+noClusterMode+"\r\n", "CLUSTER", "SLOTS")
 		bound := cl.nodes[1].dial(NamespacePort)
@@ -351,3 +351,5 @@ func TestScanCursors(t *testing.T) {
 // keyHint ends the error for a plain key at the shared port.
 const keyHint = " (this port serves all namespaces: write the key as namespace:table:key, send AUTH <namespace> " +
 	"<password> first, or use the namespace's own port)\r\n"
+
+const tableHint = " (write it as namespace:table:key; a table's name has 1 to 254 bytes)\r\n"

@@ -62,7 +62,7 @@ func tableByPrefix(rd *round, spec *command.Spec, args [][]byte) (problem string
 // table scans a table of the bound namespace.
 func table(rd *round, spec *command.Spec, args [][]byte) (problem string) {
 	if table := bytes.IndexByte(args[1], ':'); table <= 0 || table > maxTable {
-		return withCommandAndKey(badTable, args[0], args[1])
+		return withoutTable(args[0], args[1], "table:cursor")
 	}
 	return (&tableScan{ns: rd.session.ns}).run(rd, spec, args, args[1])
 }

@@ -188,9 +188,9 @@ func TestTableScanErrors(t *testing.T) {
 		}
 		bound.want(invalid, "fullscan", "t:"+b64("0:"+b64("a:b:c")+";"), "HASH")
 		shared.want("-invalid redis key : ERR handle command scan"+keyHint, "scan", "default")
-		shared.want("-invalid table name : ERR handle command scan, default:t\r\n", "scan", "default:t")
-		bound.want("-invalid table name : ERR handle command revscan, t\r\n", "revscan", "t")
-		bound.want("-invalid table name : ERR handle command revscan, :\r\n", "revscan", ":")
+		shared.want("-invalid table name : ERR handle command scan, default:t"+tableHint, "scan", "default:t")
+		bound.want("-invalid table name : ERR handle command revscan, t"+cursorHint, "revscan", "t")
+		bound.want("-invalid table name : ERR handle command revscan, :"+cursorHint, "revscan", ":")
 		shared.want(syntax, "scan", "default:t:", "COUNT")
 		shared.want(syntax, "scan", "default:t:", "COUNT", "0")
 		shared.want(syntax, "scan", "default:t:", "TYPE", "hash")
@@ -263,3 +263,5 @@ func FuzzTableCursor(f *testing.F) {
 		}
 	})
 }
+
+const cursorHint = " (write it as table:cursor; a table's name has 1 to 254 bytes)\r\n"

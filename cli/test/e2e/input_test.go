@@ -130,8 +130,8 @@ func TestWrongCommands(t *testing.T) {
 			command("GET", "nocolon"):            "-invalid redis key" + aboutKey + "GET" + keyHint,
 			command("get", ":t:k"):               "-invalid redis key" + aboutKey + "get" + keyHint,
 			command("get"):                       "-ERR wrong number of arguments for 'get' command",
-			command("get", "default:"):           "-invalid table name" + aboutKey + "get, default:",
-			command("get", "default::k"):         "-invalid table name" + aboutKey + "get, default::k",
+			command("get", "default:"):           "-invalid table name" + aboutKey + "get, default:" + tableHint,
+			command("get", "default::k"):         "-invalid table name" + aboutKey + "get, default::k" + tableHint,
 			command("set", "nobody:t:k", "v"):    "-ERR_CLUSTER_CHANGED: namespace is not found" + aboutKey + "set, nobody:t:k",
 			command("nosuch", "default:wrong:k"): "-ERR unknown command 'nosuch', with args beginning with: 'default:wrong:k' ",
 			command("get", "default:wrong:k"):    "$-1",
@@ -208,3 +208,5 @@ func TestClientsThatDontRead(t *testing.T) {
 
 const keyHint = " (this port serves all namespaces: write the key as namespace:table:key, send AUTH <namespace> " +
 	"<password> first, or use the namespace's own port)"
+
+const tableHint = " (write it as namespace:table:key; a table's name has 1 to 254 bytes)"
