@@ -104,6 +104,11 @@ func compareCold(ours, theirs *coldStore, loads []coldLoad) Section {
 		Systems: []System{ours, theirs},
 		Prepare: func(ctx context.Context) error { return errors.Join(ours.fillUsual(ctx), theirs.fillUsual(ctx)) },
 	}
+	s.compareColdLoads(ours, theirs, loads)
+	return s
+}
+
+func (s *Section) compareColdLoads(ours, theirs *coldStore, loads []coldLoad) {
 	for _, l := range loads {
 		of, over := ours.load(l.name, l.mix), theirs.load(l.name, l.mix)
 		s.addOnce(over, of)
@@ -114,7 +119,6 @@ func compareCold(ours, theirs *coldStore, loads []coldLoad) Section {
 			s.Rows = append(s.Rows, Row{What: "  disk reads for each", Of: of.Name + ".reads", Over: over.Name + ".reads"})
 		}
 	}
-	return s
 }
 
 // coldSizesSection counts the disk's reads while a partition grows.

@@ -81,6 +81,9 @@ func (s *coldStore) fill(ctx context.Context, loads ...keyload.Mix) error {
 			return err
 		}
 	}
+	if err := filled(ctx, s.largeServer); err != nil {
+		return err
+	}
 	return rested(ctx, s.serving().PID())
 }
 

@@ -33,18 +33,33 @@ func headlineKvrocks(o *Options) (s Section) {
 	node, kvrocks := tenthCached(o, data)
 	ours, theirs := store("large", &raftGroup{o: o, nodes: 1}), store("kvrocks", &kvrocksServer{o: o})
 	ourTenth, theirTenth := store("tenth", node), store("kvrocks-tenth", kvrocks)
+	_, syncing := tenthCached(o, data)
+	syncing.syncs = true
+	syncs, syncsTenth := store("kvrocks-sync", &kvrocksServer{o: o, syncs: true}), store("kvrocks-sync-tenth", syncing)
 	s.compareLarge("SET, Kvrocks", largeSet, ours, theirs, aims{})
+	s.compareLarge("SET, Kvrocks syncs", largeSet, ours, syncs, aims{})
 	s.compareLarge("GET, Kvrocks", largeGet, ours, theirs, aims{})
+	s.compareSizes("Kvrocks", ours, theirs, 0)
 	s.compareLarge("SET, small caches, Kvrocks", largeColdSet, ourTenth, theirTenth, aims{})
+	s.compareLarge("SET, small caches, Kvrocks syncs", largeColdSet, ourTenth, syncsTenth, aims{})
 	s.compareLarge("GET, small caches, Kvrocks", largeGet, ourTenth, theirTenth, aims{})
-	s.addLarge([]*largeStore{ours, theirs, ourTenth, theirTenth})
+	s.compareSizes("small caches, Kvrocks", ourTenth, theirTenth, 0)
+	s.addLarge([]*largeStore{ours, theirs, syncs, ourTenth, theirTenth, syncsTenth})
 	return s
 }
 
 func headlineSlowDisk(o *Options) Section {
-	return compareCold(newColdNode(o, "long-cold"), newColdKvrocks(o, "long-kvrocks-cold"), []coldLoad{
-		{"set", "SET, slow disk, Kvrocks", o.coldMix(coldString, setString), 0},
+	ours, syncs := newColdNode(o, "long-cold"), newColdKvrocks(o, "long-kvrocks-sync-cold")
+	syncs.largeServer.(*kvrocksServer).syncs = true
+	usual := compareCold(ours, newColdKvrocks(o, "long-kvrocks-cold"), []coldLoad{
 		{"get", "GET, slow disk, Kvrocks", o.coldMix(0, getString), 0},
+		{"set", "SET, slow disk, Kvrocks", o.coldMix(coldString, setString), 0},
 		{"ycsb-b", "YCSB B, slow disk, Kvrocks", o.ycsb(19), 0},
 	})
+	synced := Section{Systems: []System{syncs}, Prepare: syncs.fillUsual}
+	synced.compareColdLoads(ours, syncs, []coldLoad{
+		{"set", "SET, slow disk, Kvrocks syncs", o.coldMix(coldString, setString), 0},
+		{"ycsb-b", "YCSB B, slow disk, Kvrocks syncs", o.ycsb(19), 0},
+	})
+	return new(Section).with(usual, synced)
 }

@@ -17,6 +17,7 @@ type kvrocksServer struct {
 	o        *Options
 	settings []string                // --key value
 	wrap     func(node int) []string // as in processes.Options
+	syncs    bool                    // each write, after filled
 	process  *processes.Process
 	dir      string
 	port     int
@@ -48,12 +49,16 @@ func (k *kvrocksServer) Start(ctx context.Context) (err error) {
 	return k.launch(ctx)
 }
 
-// restartWith restarts the server on its data, with further settings.
-func (k *kvrocksServer) restartWith(ctx context.Context, settings ...string) error {
+// filled restarts a Kvrocks that is to sync each write. Filling it with syncs would take too long.
+func filled(ctx context.Context, s largeServer) error {
+	k, ok := s.(*kvrocksServer)
+	if !ok || !k.syncs {
+		return nil
+	}
 	if err := k.process.Stop(ctx); err != nil {
 		return err
 	}
-	k.settings = append(k.settings, settings...)
+	k.settings = append(k.settings, "--rocksdb.write_options.sync", "yes")
 	return k.launch(ctx)
 }
 

@@ -32,7 +32,7 @@ func largeSections(o *Options) []Section {
 			return &largeStore{o: o, name: name + strconv.Itoa(data.ValueBytes), server: s, data: data.Data}
 		}
 		ours, theirs := store("large", &raftGroup{o: o, nodes: 1}), store("kvrocks", &kvrocksServer{o: o})
-		syncs := store("kvrocks-sync", &kvrocksServer{o: o, settings: []string{"--rocksdb.write_options.sync", "yes"}})
+		syncs := store("kvrocks-sync", &kvrocksServer{o: o, syncs: true})
 		usualStores = append(usualStores, ours, theirs, syncs)
 		usual.compareLarge(data.name+": GET", largeGet, ours, theirs, aims{1.1, 1.3})
 		usual.compareLarge(data.name+": SET, Kvrocks syncs", largeSet, ours, syncs, aims{1.5, 2})
@@ -52,7 +52,7 @@ func largeSections(o *Options) []Section {
 }
 
 // tenthCached returns both servers with caches of a tenth of the data.
-func tenthCached(o *Options, data keyload.Data) (node, kvrocks largeServer) {
+func tenthCached(o *Options, data keyload.Data) (node *raftGroup, kvrocks *kvrocksServer) {
 	const leastMiB = 64 // our row cache takes at least 32
 	cacheMiB := max(data.Keys*data.ValueBytes/10>>20, leastMiB)
 	node = &raftGroup{o: o, nodes: 1, configure: func(_ int, c *config.Config) {

@@ -53,12 +53,14 @@ type largeStore struct {
 }
 
 func (s *largeStore) fill(ctx context.Context) error {
-	at := s.server.serving()
 	s.o.say("fill %s", s.name)
-	if err := s.data.Fill(ctx, at.addr); err != nil {
+	if err := s.data.Fill(ctx, s.server.serving().addr); err != nil {
 		return err
 	}
-	return rested(ctx, at.PID())
+	if err := filled(ctx, s.server); err != nil {
+		return err
+	}
+	return rested(ctx, s.server.serving().PID())
 }
 
 // measurement runs one load. Its CPU time includes the compactions that follow.

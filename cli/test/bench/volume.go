@@ -105,7 +105,7 @@ func measureOnVolume(ctx context.Context, o Options, name string) (_ Samples, er
 	if err := s.Start(ctx); err != nil {
 		return nil, err
 	}
-	if err := s.fill(ctx, name == "kvrocks-sync"); err != nil {
+	if err := s.fill(ctx); err != nil {
 		return nil, err
 	}
 	v.Limit(true)
@@ -129,18 +129,19 @@ func measureOnVolume(ctx context.Context, o Options, name string) (_ Samples, er
 // newVolumeServer returns a server with 128 MiB of caches.
 func newVolumeServer(o *Options, name string) largeServer {
 	if name != "zankv" {
-		return &kvrocksServer{o: o, settings: []string{"--rocksdb.block_cache_size", "128"}}
+		settings := []string{"--rocksdb.block_cache_size", "128"}
+		return &kvrocksServer{o: o, settings: settings, syncs: name == "kvrocks-sync"}
 	}
 	return &raftGroup{o: o, nodes: 1, configure: func(_ int, c *config.Config) {
 		c.MemoryBytes, c.RowCacheBytes, c.RocksDB.BlockCache, c.WALMaxDiskBytes = 2<<30, 64<<20, 64<<20, 0
 	}}
 }
 
-// fill writes the keys. With syncs, it then restarts Kvrocks so that it syncs each write.
-func (s *volumeStore) fill(ctx context.Context, syncs bool) error {
+// fill writes the keys.
+func (s *volumeStore) fill(ctx context.Context) error {
 	err := s.o.volumeMix(s.o.Keys, 8, 64, 0, setString).Each(ctx, s.serving().addr)
-	if err == nil && syncs {
-		err = s.largeServer.(*kvrocksServer).restartWith(ctx, "--rocksdb.write_options.sync", "yes")
+	if err == nil {
+		err = filled(ctx, s.largeServer)
 	}
 	if err := cmp.Or(err, rested(ctx, s.serving().PID())); err != nil {
 		return err
