@@ -13,7 +13,7 @@ import (
 
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
-	"github.com/zankv/zankv/cluster/datanode/config"
+	"github.com/zankv/zankv/cluster/configfile"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
 )
@@ -29,12 +29,12 @@ func withEtcd(c *cli.Context, f func(context.Context, *etcdmeta.Store) error) er
 		return withMetadata(c, f)
 	}
 	var file struct {
-		ClusterID string           `json:"cluster_id"`
-		OfNode    config.Addresses `json:"etcd_cluster_addresses"`
-		OfDriver  config.Addresses `json:"cluster_leadership_addresses"`
+		ClusterID string               `json:"cluster_id"`
+		OfNode    configfile.Addresses `json:"etcd_cluster_addresses"`
+		OfDriver  configfile.Addresses `json:"cluster_leadership_addresses"`
 		meta.Access
 	}
-	text, err := config.Read(c.String("config"))
+	text, err := configfile.Read(c.String("config"))
 	if err != nil {
 		return err
 	}

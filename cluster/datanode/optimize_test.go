@@ -18,6 +18,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/datanode/optimize"
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // pieceSize is the size of every range of a steppedEngine.
@@ -81,7 +82,7 @@ func withOptimizing(t *testing.T, test func(*optimizing)) {
 
 type jobAnswer struct {
 	status int // 0 if none came
-	optimize.Progress
+	nodeapi.OptimizeProgress
 }
 
 // send sends a request, and delivers its answer when that comes.
@@ -93,7 +94,7 @@ func (o *optimizing) send(ctx context.Context, method, path, body string) <-chan
 		var a jobAnswer
 		if resp, err := o.web.Do(req); err == nil {
 			a.status = resp.StatusCode
-			_ = json.NewDecoder(resp.Body).Decode(&a.Progress) // the tests compare the fields
+			_ = json.NewDecoder(resp.Body).Decode(&a.OptimizeProgress) // the tests compare the fields
 			_ = resp.Body.Close()
 		}
 		answered <- a
@@ -105,16 +106,16 @@ func (o *optimizing) post(path, body string) <-chan jobAnswer {
 	return o.send(o.t.Context(), http.MethodPost, path, body)
 }
 
-func (o *optimizing) expect(answered <-chan jobAnswer, status int, message string) optimize.Progress {
+func (o *optimizing) expect(answered <-chan jobAnswer, status int, message string) nodeapi.OptimizeProgress {
 	o.t.Helper()
 	a := <-answered
 	if a.status != status || !strings.Contains(a.Message, message) {
 		o.t.Fatalf("got %+v, want %d with %q", a, status, message)
 	}
-	return a.Progress
+	return a.OptimizeProgress
 }
 
-func (o *optimizing) status() (s optimize.Status) {
+func (o *optimizing) status() (s nodeapi.OptimizeStatus) {
 	must(o.t, json.Unmarshal([]byte(get(o.t, o.n, "/kv/optimize")), &s))
 	return s
 }
@@ -184,14 +185,14 @@ func TestOptimizeScopes(t *testing.T) {
 				t.Errorf("%s compacts\n%s, want\n%s", c.path, got, want)
 			}
 			p := o.expect(answered, http.StatusOK, "")
-			if p.State != optimize.Done || p.PartitionsDone != len(c.partitions) ||
+			if p.State != nodeapi.OptimizeDone || p.PartitionsDone != len(c.partitions) ||
 				p.Bytes != uint64(len(want))*pieceSize || p.BytesDone != p.Bytes {
 				t.Errorf("%s: %+v", c.path, p)
 			}
 		}
 
 		p := o.expect(o.post("/kv/optimize_anyrange/default", `{"start_from":"YQ==","dryrun":true}`), http.StatusOK, "")
-		if p.State != optimize.Planned || p.Bytes != 16*pieceSize || p.BytesDone != 0 {
+		if p.State != nodeapi.OptimizePlanned || p.Bytes != 16*pieceSize || p.BytesDone != 0 {
 			t.Errorf("a dry run: %+v", p)
 		}
 		o.expect(o.post("/kv/optimize/nobody", ""), http.StatusNotFound, "no namespace")
@@ -223,7 +224,7 @@ func TestOptimizeEndsEarly(t *testing.T) {
 			t.Errorf("after the client has left: %+v, %+v", s, s.Job)
 		}
 		o.expect(o.send(t.Context(), http.MethodDelete, "/kv/optimize", ""), http.StatusOK, "")
-		if s := o.status(); s.Running || !s.Enabled || s.Job.State != optimize.Stopped {
+		if s := o.status(); s.Running || !s.Enabled || s.Job.State != nodeapi.OptimizeStopped {
 			t.Errorf("after DELETE: %+v, %+v", s, s.Job)
 		}
 
@@ -290,7 +291,8 @@ func TestOptimizeNeedsRoom(t *testing.T) {
 		})
 		go full.Run(o.t.Context())
 		p, err := full.Do(o.t.Context(), optimize.Request{Partitions: []string{"default-0"}, Rows: []engine.Range{{}}})
-		if err != nil || p.State != optimize.Failed || !strings.Contains(p.Message, "got 100 MiB") || len(o.began) > 0 {
+		if err != nil || p.State != nodeapi.OptimizeFailed || !strings.Contains(p.Message, "got 100 MiB") ||
+			len(o.began) > 0 {
 			o.t.Errorf("got %+v, %v; want a failure before any compaction", p, err)
 		}
 	})

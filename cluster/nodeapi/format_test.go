@@ -14,7 +14,7 @@ func describe(b *strings.Builder, t reflect.Type, indent string) {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice || t.Kind() == reflect.Map {
 		t = t.Elem()
 	}
-	if t.PkgPath() != reflect.TypeFor[Info]().PkgPath() {
+	if t.Kind() != reflect.Struct || t.PkgPath() != reflect.TypeFor[Info]().PkgPath() {
 		return
 	}
 	for i := range t.NumField() {
@@ -33,7 +33,7 @@ func TestFields(t *testing.T) {
 	var got strings.Builder
 	for _, v := range []any{
 		Info{}, Stats{}, TopKeys{}, RaftGroup{}, MemberChange{}, ReplicaEnd{}, LogSync{}, Roles{}, Checksum{},
-		RangeRequest{}, RangeReply{}, TimeRepairs{}, Refusal{}, Primary{},
+		RangeRequest{}, RangeReply{}, TimeRepairs{}, Refusal{}, Primary{}, ScrubStatus{}, OptimizeStatus{},
 	} {
 		fmt.Fprintf(&got, "%T\n", v)
 		describe(&got, reflect.TypeOf(v), "  ")

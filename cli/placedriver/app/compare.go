@@ -17,13 +17,13 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
-	"github.com/zankv/zankv/cluster/datanode/scrub"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/placedriver"
 )
 
 const (
 	// unknown is the state of a partition whose leader doesn't tell it.
-	unknown scrub.State = "unknown"
+	unknown nodeapi.ScrubState = "unknown"
 	// The command asks for the progress after a pause that doubles up to longestGlance.
 	firstGlance   = 10 * time.Millisecond
 	longestGlance = time.Second
@@ -52,18 +52,18 @@ func leaderOf(h *placedriver.Health, name string) (dataNode, error) {
 }
 
 // comparisons returns the status of the partitions that a node leads.
-func (d *drivers) comparisons(ctx context.Context, n dataNode) ([]scrub.Status, error) {
+func (d *drivers) comparisons(ctx context.Context, n dataNode) ([]nodeapi.ScrubStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, glanceWithin)
 	defer cancel()
-	var answer struct{ Partitions []scrub.Status }
-	err := d.sendToNode(ctx, http.MethodGet, n, scrub.Path, &answer)
+	var answer struct{ Partitions []nodeapi.ScrubStatus }
+	err := d.sendToNode(ctx, http.MethodGet, n, nodeapi.ScrubPath, &answer)
 	return answer.Partitions, err
 }
 
-func statusOf(all []scrub.Status, name string) (scrub.Status, error) {
-	i := slices.IndexFunc(all, func(s scrub.Status) bool { return s.Partition == name })
+func statusOf(all []nodeapi.ScrubStatus, name string) (nodeapi.ScrubStatus, error) {
+	i := slices.IndexFunc(all, func(s nodeapi.ScrubStatus) bool { return s.Partition == name })
 	if i < 0 {
-		return scrub.Status{}, failure.New(failure.Unavailable, "", "the leader of %s has changed", name)
+		return nodeapi.ScrubStatus{}, failure.New(failure.Unavailable, "", "the leader of %s has changed", name)
 	}
 	return all[i], nil
 }
@@ -78,11 +78,11 @@ func runCompare(c *cli.Context, d *drivers) error {
 	if err != nil {
 		return err
 	}
-	path := scrub.Path + "/" + name
+	path := nodeapi.ScrubPath + "/" + name
 	if c.IsSet("keep") {
 		path += "?keep=" + url.QueryEscape(c.String("keep"))
 	}
-	var asked scrub.Status
+	var asked nodeapi.ScrubStatus
 	if err := d.sendToNode(c.Context, http.MethodPost, leader, path, &asked); err != nil {
 		return err
 	}
@@ -99,18 +99,19 @@ func runCompare(c *cli.Context, d *drivers) error {
 		return err
 	}
 	switch s.State {
-	case scrub.Undecided:
+	case nodeapi.ScrubUndecided:
 		return failure.New(failure.Unhealthy, "write the key again, or repeat the command with --keep and the node "+
 			"whose replica is right", "the replicas of %s differ, and no majority says which is right", name)
-	case scrub.Incomplete:
+	case nodeapi.ScrubIncomplete:
 		return failure.New(failure.Unavailable, "", "not all replicas of %s were compared: %s", name, s.Missing)
 	}
 	return nil
 }
 
 // awaitComparison follows a pass, its repairs and the pass after them, whichever node leads.
-func (d *drivers) awaitComparison(c *cli.Context, leader dataNode, asked *scrub.Status) (*scrub.Status, error) {
-	var last atomic.Pointer[scrub.Status]
+func (d *drivers) awaitComparison(c *cli.Context, leader dataNode,
+	asked *nodeapi.ScrubStatus) (*nodeapi.ScrubStatus, error) {
+	var last atomic.Pointer[nodeapi.ScrubStatus]
 	last.Store(asked)
 	shown := term.ShowProgress(c.App.ErrWriter, func() string {
 		s := last.Load()
@@ -123,7 +124,7 @@ func (d *drivers) awaitComparison(c *cli.Context, leader dataNode, asked *scrub.
 			return nil, failure.New(failure.Error, "the comparison continues; partition compared shows it",
 				"interrupted")
 		}
-		var s scrub.Status
+		var s nodeapi.ScrubStatus
 		all, err := d.comparisons(c.Context, leader)
 		if err == nil {
 			s, err = statusOf(all, asked.Partition)
@@ -132,7 +133,7 @@ func (d *drivers) awaitComparison(c *cli.Context, leader dataNode, asked *scrub.
 			err = failure.New(failure.Unavailable, "repeat the command", "a new leader doesn't know of the request")
 		}
 		switch {
-		case err == nil && s.State != scrub.Running && s.State != scrub.Repairing:
+		case err == nil && s.State != nodeapi.ScrubRunning && s.State != nodeapi.ScrubRepairing:
 			return &s, nil
 		case err == nil:
 			answered = time.Now()
@@ -150,7 +151,7 @@ func (d *drivers) awaitComparison(c *cli.Context, leader dataNode, asked *scrub.
 }
 
 // printComparison prints a status, with a repair since the pass of this number.
-func printComparison(w io.Writer, s *scrub.Status, since uint64) error {
+func printComparison(w io.Writer, s *nodeapi.ScrubStatus, since uint64) error {
 	var b strings.Builder
 	if d := s.Rebuilt; d != nil && d.Pass >= since {
 		fmt.Fprintf(&b, "the replica on node %d was rebuilt: %s\n", d.Odd, describeDifference(d))
@@ -163,7 +164,7 @@ func printComparison(w io.Writer, s *scrub.Status, since uint64) error {
 	return err
 }
 
-func describeDifference(d *scrub.Difference) string {
+func describeDifference(d *nodeapi.ScrubDifference) string {
 	groups := make([]string, len(d.Groups))
 	for i, g := range d.Groups {
 		groups[i] = fmt.Sprint(g)
@@ -181,12 +182,12 @@ func listCompared(c *cli.Context, d *drivers) error {
 		return err
 	}
 	type told struct {
-		all []scrub.Status
+		all []nodeapi.ScrubStatus
 		err error
 	}
-	byLeader, all, checked := map[string]*told{}, []scrub.Status{}, true
+	byLeader, all, checked := map[string]*told{}, []nodeapi.ScrubStatus{}, true
 	for _, p := range h.Partitions {
-		var s scrub.Status
+		var s nodeapi.ScrubStatus
 		leader, err := leaderOf(h, p.Name)
 		if err == nil {
 			if byLeader[leader.Address] == nil {
@@ -199,7 +200,7 @@ func listCompared(c *cli.Context, d *drivers) error {
 			s, err = statusOf(byLeader[leader.Address].all, p.Name)
 		}
 		if err != nil {
-			s = scrub.Status{Partition: p.Name, State: unknown, Missing: failure.Of(err).Message}
+			s = nodeapi.ScrubStatus{Partition: p.Name, State: unknown, Missing: failure.Of(err).Message}
 		}
 		all = append(all, s)
 		checked = checked && !s.Compared.IsZero() && !s.Overdue && s.Missing == "" && len(s.Differences) == 0
@@ -211,7 +212,7 @@ func listCompared(c *cli.Context, d *drivers) error {
 	return err
 }
 
-func comparedRow(s scrub.Status) []string {
+func comparedRow(s nodeapi.ScrubStatus) []string {
 	compared, state, note := term.None, string(s.State), s.Missing
 	if !s.Compared.IsZero() {
 		compared = term.Time(s.Compared.UnixNano())

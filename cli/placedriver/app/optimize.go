@@ -18,7 +18,6 @@ import (
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/term"
-	"github.com/zankv/zankv/cluster/datanode/optimize"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/placedriver"
@@ -42,9 +41,9 @@ func optimizeCommand() *cli.Command {
 
 // optimized is the result for one node. Job is nil if the node has reported none.
 type optimized struct {
-	Node meta.NodeID        `json:"node_id"`
-	Done bool               `json:"done"`
-	Job  *optimize.Progress `json:"job,omitempty"`
+	Node meta.NodeID               `json:"node_id"`
+	Done bool                      `json:"done"`
+	Job  *nodeapi.OptimizeProgress `json:"job,omitempty"`
 }
 
 func runOptimize(c *cli.Context, d *drivers) error {
@@ -152,22 +151,22 @@ func nodesToOptimize(c *cli.Context, d *drivers) ([]dataNode, error) {
 func (d *drivers) mayOptimize(ctx context.Context, n dataNode) error {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	var s optimize.Status
+	var s nodeapi.OptimizeStatus
 	switch err := d.sendToNode(ctx, http.MethodGet, n, optimizePath, &s); {
 	case err != nil:
 		return err
 	case !s.Enabled:
-		return failure.New(failure.Conflict, "", "node %d: %w", n.ID, optimize.ErrOff)
+		return failure.New(failure.Conflict, "", "node %d: %w", n.ID, nodeapi.ErrOptimizeOff)
 	case s.Running:
-		return failure.New(failure.Conflict, "", "node %d: %w", n.ID, optimize.ErrRunning)
+		return failure.New(failure.Conflict, "", "node %d: %w", n.ID, nodeapi.ErrOptimizeRunning)
 	}
 	return nil
 }
 
 // optimizeNode runs a job on one node, shows its progress and prints its result. If the command is
 // interrupted, it stops the job.
-func (d *drivers) optimizeNode(c *cli.Context, n dataNode, path, label string) (*optimize.Progress, error) {
-	glance := func(method string) (s optimize.Status, err error) {
+func (d *drivers) optimizeNode(c *cli.Context, n dataNode, path, label string) (*nodeapi.OptimizeProgress, error) {
+	glance := func(method string) (s nodeapi.OptimizeStatus, err error) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context), glanceWithin)
 		defer cancel()
 		err = d.sendToNode(ctx, method, n, optimizePath, &s)
@@ -181,7 +180,7 @@ func (d *drivers) optimizeNode(c *cli.Context, n dataNode, path, label string) (
 		return fmt.Sprintf("%s: %d of %s, %s of %s", label, s.Job.PartitionsDone,
 			term.Count(s.Job.Partitions, "partition"), bytesize.Text(s.Job.BytesDone), bytesize.Text(s.Job.Bytes))
 	})
-	job := new(optimize.Progress)
+	job := new(nodeapi.OptimizeProgress)
 	err := d.sendToNode(c.Context, http.MethodPost, n, path, job)
 	shown.End()
 	if err != nil && c.Context.Err() != nil {
@@ -200,7 +199,7 @@ func (d *drivers) optimizeNode(c *cli.Context, n dataNode, path, label string) (
 	return job, err
 }
 
-func summary(job *optimize.Progress) string {
+func summary(job *nodeapi.OptimizeProgress) string {
 	text := fmt.Sprintf("%s in %s, %s before, %s after", term.Count(job.PartitionsDone, "partition"),
 		term.Seconds(job.Seconds), bytesize.Text(job.DiskBefore), bytesize.Text(job.DiskAfter))
 	if len(job.Skipped) > 0 {

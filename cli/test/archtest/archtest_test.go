@@ -153,6 +153,36 @@ func TestImports(t *testing.T) {
 	}
 }
 
+func TestUnlinked(t *testing.T) {
+	imports := map[string][]string{}
+	for _, s := range tree(t) {
+		for _, p := range s.imports() {
+			if folder, ours := strings.CutPrefix(p, module); ours && !s.test {
+				imports[s.folder] = append(imports[s.folder], folder)
+			}
+		}
+	}
+	for _, rule := range unlinked {
+		seen := map[string]bool{}
+		var visit func(folder, chain string)
+		visit = func(folder, chain string) {
+			if seen[folder] {
+				return
+			}
+			if seen[folder] = true; withinAny(folder, rule.to) {
+				t.Errorf("%s, but %s", chain, rule.reason)
+				return
+			}
+			for _, next := range imports[folder] {
+				visit(next, chain+" imports "+next)
+			}
+		}
+		if visit(rule.from, rule.from); len(seen) == 1 {
+			t.Errorf("%s imports nothing: has it moved?", rule.from)
+		}
+	}
+}
+
 func TestPure(t *testing.T) {
 	for _, s := range tree(t) {
 		if s.test || !withinAny(s.folder, pure) || strings.HasSuffix(s.folder, "test") || withinAny(s.folder, exempt) {

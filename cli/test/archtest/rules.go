@@ -24,6 +24,7 @@ var rows = [][]string{
 	{"cluster/nodeapi"},
 	{"cluster/partition"},
 	{"cluster/multiraft"},
+	{"cluster/configfile"},
 	{"cluster/meta"},
 	{"cluster/auth"},
 	{"cluster/command"},
@@ -77,6 +78,22 @@ var barred = []struct {
 		"this package works without commands and rows",
 	},
 	{[]string{"cluster/partition/intake"}, []string{"cluster/partition/."}, "intake is a part of a partition's leader"},
+}
+
+// unlinked lists what a package may not depend on, even through other packages. The names are as in barred.
+var unlinked = []struct {
+	from   string
+	to     []string
+	reason string
+}{
+	{
+		"replay", []string{"cdc/sink/.", "cdc/sink/jetstream", "cdc/sink/parquet", "cdc/sink/redisstream", "cdc/kafka"},
+		"programs that import it shouldn't need the other sinks' libraries",
+	},
+	{
+		"cli/placedriver", []string{"cluster/datanode", "cluster/partition/.", "cluster/command/script"},
+		"the driver runs no replica and no Lua",
+	},
 }
 
 // importers lists who may import a dependency, given by a prefix of its import path. That is the

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
-	"github.com/zankv/zankv/cluster/datanode/scrub"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // scrubSection measures what comparing replicas costs writers. It has the cluster and the writers
@@ -30,11 +30,11 @@ func scrubSection(o *Options) Section {
 func (s *optimizing) compareAll(ctx context.Context) (float64, error) {
 	began, bytes := time.Now(), int64(0)
 	for i := range localPartitions {
-		var status scrub.Status
+		var status nodeapi.ScrubStatus
 		if err := s.c.Control(ctx, &status, "partition", "compare", fmt.Sprint(localNamespace, "-", i)); err != nil {
 			return 0, err
 		}
-		if status.State != scrub.Equal || status.Rebuilt != nil {
+		if status.State != nodeapi.ScrubEqual || status.Rebuilt != nil {
 			return 0, fmt.Errorf("replicas weren't equal: %+v", status)
 		}
 		bytes += status.Bytes

@@ -16,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/bench/keyload"
 	"github.com/zankv/zankv/cli/test/processes"
+	"github.com/zankv/zankv/cluster/configfile"
 	"github.com/zankv/zankv/cluster/datanode/config"
 )
 
@@ -133,8 +134,9 @@ func (z *zones) startNodes(ctx context.Context) error {
 	}
 	for site, end := range s.line.Ends {
 		c := config.Default()
-		c.ClusterID, c.EtcdAddresses, c.DataDir = zonesName, config.Addresses{etcd}, filepath.Join(s.dir, end.Address)
-		c.BroadcastAddr, c.LocalRaftAddr, c.Allow = end.Address, end.Address+":12379", config.Addresses{processes.Subnet}
+		c.EtcdAddresses, c.Allow = configfile.Addresses{etcd}, configfile.Addresses{processes.Subnet}
+		c.ClusterID, c.DataDir = zonesName, filepath.Join(s.dir, end.Address)
+		c.BroadcastAddr, c.LocalRaftAddr = end.Address, end.Address+":12379"
 		c.NamespacePorts = map[string]int{localNamespace: zonePort}
 		c.ClusterPorts = map[string]int{localNamespace: zoneClusterPort}
 		text, err := json.Marshal(c)

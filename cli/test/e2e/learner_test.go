@@ -18,6 +18,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 	"github.com/zankv/zankv/cli/test/processes"
+	"github.com/zankv/zankv/cluster/configfile"
 	"github.com/zankv/zankv/cluster/datanode/config"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
@@ -64,7 +65,8 @@ func newLearnerNode(t *testing.T, name string, from *processes.Cluster, to strin
 	conf.ClusterID, conf.EtcdAddresses, conf.BroadcastAddr = from.ClusterID, from.Nodes[0].Config.EtcdAddresses, "127.0.0.1"
 	conf.RedisPort, conf.HTTPPort, conf.GRPCPort, conf.LocalRaftAddr = ports[0], ports[1], ports[2], net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[3]))
 	dir := t.TempDir()
-	conf.DataDir, conf.LearnerRole, conf.RemoteSyncCluster = filepath.Join(dir, "data"), meta.RoleLogSyncer, config.Addresses{to}
+	conf.DataDir = filepath.Join(dir, "data")
+	conf.LearnerRole, conf.RemoteSyncCluster = meta.RoleLogSyncer, configfile.Addresses{to}
 	conf.SyncerNormalInit = normalInit
 	b, err := json.Marshal(conf)
 	must(t, "configuration", err)

@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // scrubbing gives nodes a period, and a pace at which scrubFill's keys take several parts.
@@ -42,16 +43,16 @@ func scrubFill(c *Cluster) {
 	c.Await("equal replicas", c.Equal)
 }
 
-func scrubStatus(n *Node) (scrub.Status, error) {
-	var answer struct{ Partitions []scrub.Status }
-	if err := n.Call(http.MethodGet, scrub.Path, &answer); err != nil || len(answer.Partitions) == 0 {
-		return scrub.Status{}, fmt.Errorf("%s leads nothing: %v", n, err)
+func scrubStatus(n *Node) (nodeapi.ScrubStatus, error) {
+	var answer struct{ Partitions []nodeapi.ScrubStatus }
+	if err := n.Call(http.MethodGet, nodeapi.ScrubPath, &answer); err != nil || len(answer.Partitions) == 0 {
+		return nodeapi.ScrubStatus{}, fmt.Errorf("%s leads nothing: %v", n, err)
 	}
 	return answer.Partitions[0], nil
 }
 
 // scrubUntil waits until the leader's status is as wanted.
-func scrubUntil(c *Cluster, what string, wanted func(*scrub.Status) bool) (s scrub.Status) {
+func scrubUntil(c *Cluster, what string, wanted func(*nodeapi.ScrubStatus) bool) (s nodeapi.ScrubStatus) {
 	c.T.Helper()
 	c.Await(what, func() (err error) {
 		if s, err = scrubStatus(c.Leader(0)); err == nil && !wanted(&s) {
@@ -62,20 +63,20 @@ func scrubUntil(c *Cluster, what string, wanted func(*scrub.Status) bool) (s scr
 	return s
 }
 
-func scrubState(c *Cluster, want scrub.State) scrub.Status {
+func scrubState(c *Cluster, want nodeapi.ScrubState) nodeapi.ScrubStatus {
 	c.T.Helper()
-	return scrubUntil(c, "the state "+string(want), func(s *scrub.Status) bool { return s.State == want })
+	return scrubUntil(c, "the state "+string(want), func(s *nodeapi.ScrubStatus) bool { return s.State == want })
 }
 
 func scrubAsk(c *Cluster, query string) {
 	c.T.Helper()
-	c.Must(c.Leader(0).Call(http.MethodPost, scrub.Path+"/"+Partition(0).String()+query, nil))
+	c.Must(c.Leader(0).Call(http.MethodPost, nodeapi.ScrubPath+"/"+Partition(0).String()+query, nil))
 }
 
 // scrubRepaired checks that the signs turn green, and that every node has scrubFill's values.
 func scrubRepaired(c *Cluster) {
 	c.T.Helper()
-	scrubState(c, scrub.Equal)
+	scrubState(c, nodeapi.ScrubEqual)
 	c.Green()
 	c.Await("equal replicas", c.Equal)
 	for _, n := range c.Running() {
@@ -91,7 +92,7 @@ func TestOddFollowerIsFoundAndRebuilt(t *testing.T) {
 		w, odd := c.Write(), c.Followers(0)[0]
 		c.Must(odd.Alter(0, "a=100", "a=900"))
 		c.Red(health.ReplicaDiffers)
-		s := scrubUntil(c, "a rebuild", func(s *scrub.Status) bool { return s.Rebuilt != nil })
+		s := scrubUntil(c, "a rebuild", func(s *nodeapi.ScrubStatus) bool { return s.Rebuilt != nil })
 		if s.Rebuilt.Odd != odd.ID() || s.Rebuilt.Where != `key "a"` {
 			c.T.Errorf("rebuilt %+v, want node %d for key a", s.Rebuilt, odd.ID())
 		}
@@ -138,7 +139,7 @@ func TestOddLeaderAndItsCopyDoNotOutvoteTheLastGoodReplica(t *testing.T) {
 		scrubAsk(c, "")
 		c.Red(health.ReplicasDisagree)
 		c.Sleep(20 * time.Second)
-		if s := scrubState(c, scrub.Undecided); s.Rebuilt != nil || s.Pass != 1 {
+		if s := scrubState(c, nodeapi.ScrubUndecided); s.Rebuilt != nil || s.Pass != 1 {
 			c.T.Fatalf("%+v", s)
 		}
 		scrubAsk(c, fmt.Sprint("?keep=", good.ID()))
@@ -152,10 +153,10 @@ func TestCopyCountsOnceItWasFoundEqual(t *testing.T) {
 		odd := c.Followers(0)[1]
 		scrubMove(c)
 		scrubAsk(c, "")
-		scrubState(c, scrub.Equal)
+		scrubState(c, nodeapi.ScrubEqual)
 		c.Must(odd.Alter(0, "a=100", "a=900"))
 		scrubAsk(c, "")
-		scrubUntil(c, "a rebuild", func(s *scrub.Status) bool { return s.Rebuilt != nil })
+		scrubUntil(c, "a rebuild", func(s *nodeapi.ScrubStatus) bool { return s.Rebuilt != nil })
 		scrubRepaired(c)
 	})
 }
@@ -174,7 +175,8 @@ func TestTieIsLeftToTheOperator(t *testing.T) {
 				scrubAsk(c, "")
 				c.Red(health.ReplicasDisagree)
 				c.Sleep(20 * time.Second)
-				if s := scrubState(c, scrub.Undecided); s.Rebuilt != nil || len(s.Differences[0].Groups) != nodes {
+				s := scrubState(c, nodeapi.ScrubUndecided)
+				if s.Rebuilt != nil || len(s.Differences[0].Groups) != nodes {
 					c.T.Fatalf("%+v", s)
 				}
 				scrubAsk(c, fmt.Sprint("?keep=", good.ID()))
@@ -192,7 +194,7 @@ func TestTieWithAnAbsentReplicaIsDecidedWhenItReturns(t *testing.T) {
 		c.Must(followers[1].Alter(0, "z=100", "z=900"))
 		scrubAsk(c, "")
 		c.Red(health.ReplicasDisagree)
-		if s := scrubState(c, scrub.Undecided); s.Rebuilt != nil || !s.Compared.IsZero() {
+		if s := scrubState(c, nodeapi.ScrubUndecided); s.Rebuilt != nil || !s.Compared.IsZero() {
 			c.T.Fatalf("%+v", s)
 		}
 		followers[0].Start()
@@ -205,13 +207,13 @@ func TestComparisonWithoutAReplicaIsIncompleteAndBecomesOverdue(t *testing.T) {
 		away := c.Followers(0)[0]
 		away.Stop()
 		scrubAsk(c, "")
-		s := scrubState(c, scrub.Incomplete)
+		s := scrubState(c, nodeapi.ScrubIncomplete)
 		if !strings.HasPrefix(s.Missing, fmt.Sprint("node ", away.ID())) {
 			c.T.Errorf("%+v", s)
 		}
 		c.Red(health.ComparisonOverdue)
 		away.Start()
-		scrubUntil(c, "a complete comparison", func(s *scrub.Status) bool { return !s.Overdue })
+		scrubUntil(c, "a complete comparison", func(s *nodeapi.ScrubStatus) bool { return !s.Overdue })
 		c.Green()
 	})
 }
@@ -229,7 +231,8 @@ func TestComparisonRaisesNoAlarmUnderLoad(t *testing.T) {
 			n.Must("PEXPIRE", key, "150")
 			c.Sleep(100 * time.Millisecond)
 		}
-		scrubUntil(c, "several passes", func(s *scrub.Status) bool { return s.Pass > 2 && s.State == scrub.Equal })
+		scrubUntil(c, "several passes",
+			func(s *nodeapi.ScrubStatus) bool { return s.Pass > 2 && s.State == nodeapi.ScrubEqual })
 		w.Check()
 		if strings.Contains(c.Logs(), "differ") {
 			c.T.Error("a difference was logged")
@@ -241,20 +244,21 @@ func TestComparisonSurvivesItsLeaderAndRestartsAndWritesNoEntry(t *testing.T) {
 	Run(t, Options{Node: scrubbing(0)}, func(c *Cluster) {
 		scrubFill(c)
 		scrubAsk(c, "")
-		before := scrubUntil(c, "progress", func(s *scrub.Status) bool { return s.Bytes > 4000 })
+		before := scrubUntil(c, "progress", func(s *nodeapi.ScrubStatus) bool { return s.Bytes > 4000 })
 		first := c.Leader(0)
 		first.Restart()
-		if s := scrubUntil(c, "the pass", func(s *scrub.Status) bool { return s.Pass == 1 }); s.Bytes < before.Bytes {
+		s := scrubUntil(c, "the pass", func(s *nodeapi.ScrubStatus) bool { return s.Pass == 1 })
+		if s.Bytes < before.Bytes {
 			c.T.Errorf("the next leader has %+v, the first had %+v", s, before)
 		}
-		done := scrubState(c, scrub.Equal)
+		done := scrubState(c, nodeapi.ScrubEqual)
 		for _, n := range c.Nodes {
 			n.Stop()
 		}
 		for _, n := range c.Nodes {
 			n.Start()
 		}
-		if s := scrubState(c, scrub.Equal); s.Pass != 1 || !s.Compared.Equal(done.Compared) {
+		if s := scrubState(c, nodeapi.ScrubEqual); s.Pass != 1 || !s.Compared.Equal(done.Compared) {
 			c.T.Errorf("after a restart %+v, before %+v", s, done)
 		}
 		leader := c.Leader(0)
@@ -263,7 +267,7 @@ func TestComparisonSurvivesItsLeaderAndRestartsAndWritesNoEntry(t *testing.T) {
 			c.Must(leader.Call(http.MethodGet, "/cluster/checksum/"+Partition(0).String(), &at[i]))
 			if i == 0 {
 				scrubAsk(c, "")
-				scrubState(c, scrub.Equal)
+				scrubState(c, nodeapi.ScrubEqual)
 			}
 		}
 		if fmt.Sprint(at[0]) != fmt.Sprint(at[1]) {

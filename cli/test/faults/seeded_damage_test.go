@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -150,10 +150,10 @@ func (a stormAlteration) copied(logs string, group uint64) bool {
 
 // undecided reports whether a comparison has ended in a tie, in a group that has had a snapshot.
 func (s *storm) undecided(partition int, group uint64) bool {
-	var answer struct{ Partitions []scrub.Status }
-	err := s.Leader(partition).Call(http.MethodGet, scrub.Path, &answer)
-	return err == nil && slices.ContainsFunc(answer.Partitions, func(st scrub.Status) bool {
-		return st.Partition == Partition(partition).String() && st.State == scrub.Undecided
+	var answer struct{ Partitions []nodeapi.ScrubStatus }
+	err := s.Leader(partition).Call(http.MethodGet, nodeapi.ScrubPath, &answer)
+	return err == nil && slices.ContainsFunc(answer.Partitions, func(st nodeapi.ScrubStatus) bool {
+		return st.Partition == Partition(partition).String() && st.State == nodeapi.ScrubUndecided
 	}) && regexp.MustCompile(fmt.Sprintf(`"snapshot received".* group=%d `, group)).MatchString(s.Logs())
 }
 

@@ -18,6 +18,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
+	"github.com/zankv/zankv/cluster/configfile"
 	"github.com/zankv/zankv/cluster/datanode/config"
 )
 
@@ -188,15 +189,15 @@ func prepareNode(o Options, i int, etcd string, ports []int) (*Node, error) {
 	name := "node" + strconv.Itoa(i)
 	conf := *config.Default()
 	conf.ClientConfig = config.ClientConfig{} // omits these keys from the file, because earlier releases refuse them
-	conf.ClusterID, conf.EtcdAddresses = o.ClusterID, config.Addresses{"http://" + etcd}
+	conf.ClusterID, conf.EtcdAddresses = o.ClusterID, configfile.Addresses{"http://" + etcd}
 	conf.BroadcastAddr, conf.DataDir = loopback, filepath.Join(o.Dir, name)
 	if testing.Testing() {
 		conf.DiskReserveBytes = 1 // whatever this machine's disk has left
 	}
 	if o.Network != nil {
-		conf.BroadcastAddr, conf.Allow = o.Network.hosts[i].address, config.Addresses{Subnet}
+		conf.BroadcastAddr, conf.Allow = o.Network.hosts[i].address, configfile.Addresses{Subnet}
 	} else if o.Site != nil {
-		conf.BroadcastAddr, conf.Allow = o.Site.Address, config.Addresses{Subnet}
+		conf.BroadcastAddr, conf.Allow = o.Site.Address, configfile.Addresses{Subnet}
 	}
 	conf.RedisPort, conf.HTTPPort, conf.GRPCPort, conf.LocalRaftAddr = ports[0], ports[1], ports[2], address(conf.BroadcastAddr, ports[3])
 	conf.NamespacePorts, conf.ClusterPorts = map[string]int{}, map[string]int{}

@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/zankv/zankv/cluster/configfile"
 )
 
 // AccessConfig says who can reach the node's ports.
@@ -18,7 +20,7 @@ type AccessConfig struct {
 	Bind Bind `json:"bind,omitempty"`
 	// Allow lists the addresses and networks whose clients need no password, besides this machine and the
 	// cluster's nodes. "all" stands for everywhere, "none" for nowhere else.
-	Allow Addresses `json:"allow,omitempty"`
+	Allow configfile.Addresses `json:"allow,omitempty"`
 	// TrustLoopback gives connections over loopback the rights of the cluster's nodes (default true).
 	TrustLoopback *bool `json:"trust_loopback,omitempty"`
 	// OperatorTokenFile has the operator's token on its first line.
@@ -28,7 +30,7 @@ type AccessConfig struct {
 }
 
 // Bind holds addresses by the key of a port. The key "" is for all ports without a list of their own.
-type Bind map[string]Addresses
+type Bind map[string]configfile.Addresses
 
 // bindKeys are the keys of ports that Bind accepts.
 var bindKeys = []string{
@@ -39,9 +41,9 @@ var bindKeys = []string{
 func (b *Bind) UnmarshalJSON(text []byte) error {
 	*b = nil
 	if bytes.HasPrefix(text, []byte("{")) {
-		return json.Unmarshal(text, (*map[string]Addresses)(b))
+		return json.Unmarshal(text, (*map[string]configfile.Addresses)(b))
 	}
-	var all Addresses
+	var all configfile.Addresses
 	if err := json.Unmarshal(text, &all); err != nil {
 		return err
 	}
@@ -54,7 +56,7 @@ func (b Bind) MarshalJSON() ([]byte, error) {
 	if all, ok := b[""]; ok {
 		return json.Marshal(all)
 	}
-	return json.Marshal(map[string]Addresses(b))
+	return json.Marshal(map[string]configfile.Addresses(b))
 }
 
 // Of returns the addresses on which a port listens. The address "" is every one.
@@ -87,26 +89,4 @@ func (b Bind) validate() (errs []error) {
 func (c *AccessConfig) DistrustsLoopback() bool { return c.TrustLoopback != nil && !*c.TrustLoopback }
 
 // Allowed returns the networks of Allow. It is nil if the configuration doesn't say who is allowed.
-func (c *AccessConfig) Allowed() ([]netip.Prefix, error) {
-	if len(c.Allow) == 0 {
-		return nil, nil
-	}
-	if slices.Equal(c.Allow, Addresses{"none"}) {
-		return []netip.Prefix{}, nil
-	}
-	if slices.Equal(c.Allow, Addresses{"all"}) {
-		return []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}, nil
-	}
-	var networks []netip.Prefix
-	for _, text := range c.Allow {
-		network, err := netip.ParsePrefix(text)
-		if ip, wrong := netip.ParseAddr(text); wrong == nil {
-			network, err = netip.PrefixFrom(ip, ip.BitLen()), nil
-		}
-		if err != nil {
-			return nil, fmt.Errorf(`allow: %q: want an address as 10.1.0.5 or a network as 10.1.0.0/16, or "all" or "none" alone`, text)
-		}
-		networks = append(networks, network.Masked())
-	}
-	return networks, nil
-}
+func (c *AccessConfig) Allowed() ([]netip.Prefix, error) { return configfile.Allowed(c.Allow) }

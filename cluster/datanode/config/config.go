@@ -7,19 +7,15 @@
 package config
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
-	"io"
 	"net"
-	"os"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/secure"
-	"github.com/zankv/zankv/cdc/base/textfile"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/configfile"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/loglevel"
 	"github.com/zankv/zankv/cluster/partition"
@@ -28,8 +24,8 @@ import (
 // Config is a data node's configuration. Default has the defaults.
 type Config struct {
 	// ClusterID and EtcdAddresses identify the cluster and its metadata. Required.
-	ClusterID     string    `json:"cluster_id"`
-	EtcdAddresses Addresses `json:"etcd_cluster_addresses"`
+	ClusterID     string               `json:"cluster_id"`
+	EtcdAddresses configfile.Addresses `json:"etcd_cluster_addresses"`
 	EtcdConfig
 	// BroadcastAddr is the address by which clients and other nodes reach this node. Without it,
 	// the first address of BroadcastInterface is used.
@@ -217,57 +213,9 @@ type RocksConfig struct {
 	RateBytesPerSec int64 `json:"rate_bytes_per_sec,omitempty"`
 }
 
-// Addresses is a list of host:port, http://host:port or https://host:port. In JSON it is a string
-// with commas or an array.
-type Addresses []string
-
-// UnmarshalJSON accepts both forms.
-func (a *Addresses) UnmarshalJSON(b []byte) error {
-	var list []string
-	if bytes.HasPrefix(b, []byte(`"`)) {
-		var s string
-		if err := json.Unmarshal(b, &s); err != nil {
-			return err
-		}
-		list = strings.Split(s, ",")
-	} else if err := json.Unmarshal(b, &list); err != nil {
-		return err
-	}
-	*a = nil
-	for _, s := range list {
-		if s = strings.TrimSpace(s); s != "" {
-			*a = append(*a, s)
-		}
-	}
-	return nil
-}
-
-// maxFile is the largest configuration file in bytes.
-const maxFile = 1 << 20
-
-// Read reads a configuration file.
-func Read(file string) ([]byte, error) {
-	f, err := os.Open(file)
-	if err != nil {
-		return nil, fmt.Errorf("config: %w", err)
-	}
-	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	if err != nil {
-		return nil, fmt.Errorf("config: %w", err)
-	}
-	if len(b) > maxFile {
-		return nil, fmt.Errorf("config: %s has over %d bytes: that is no configuration", file, maxFile)
-	}
-	if b, err = textfile.Clean(b); err != nil {
-		return nil, fmt.Errorf("config: %s: %w", file, err)
-	}
-	return b, nil
-}
-
 // Load reads and checks a configuration file.
 func Load(file string) (*Config, error) {
-	b, err := Read(file)
+	b, err := configfile.Read(file)
 	if err != nil {
 		return nil, err
 	}
@@ -296,10 +244,10 @@ func Parse(b []byte) (c *Config, err error) {
 		*Config
 		Alias string `json:"broadcast_address"`
 	}{Config: c}
-	if c.Ignored, err = Decode(b, &file, originalKeys); err != nil {
+	if c.Ignored, err = configfile.Decode(b, &file, originalKeys); err != nil {
 		return nil, err
 	}
-	if c.BroadcastAddr, err = OneAddress(c.BroadcastAddr, file.Alias); err != nil {
+	if c.BroadcastAddr, err = configfile.OneAddress(c.BroadcastAddr, file.Alias); err != nil {
 		return nil, err
 	}
 	c.defaultsForZero()

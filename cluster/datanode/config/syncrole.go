@@ -3,9 +3,9 @@ package config
 import (
 	"errors"
 	"fmt"
-	"regexp"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cluster/configfile"
 	"github.com/zankv/zankv/cluster/meta"
 )
 
@@ -15,7 +15,7 @@ type SyncRoleConfig struct {
 	LearnerRole string `json:"learner_role,omitempty"`
 	// RemoteSyncCluster is the other cluster: addresses, host:port, of its placement drivers, or
 	// of the gRPC ports of its data nodes.
-	RemoteSyncCluster Addresses `json:"remote_sync_cluster,omitempty"`
+	RemoteSyncCluster configfile.Addresses `json:"remote_sync_cluster,omitempty"`
 	// RemoteSyncTLS says whether that cluster is reached with TLS. With nil the own cluster's mode decides.
 	RemoteSyncTLS *bool `json:"remote_sync_tls,omitempty"`
 	// SyncerNormalInit says that both clusters have the same content when the node starts. Then
@@ -23,18 +23,8 @@ type SyncRoleConfig struct {
 	SyncerNormalInit bool `json:"syncer_normal_init,omitempty"`
 }
 
-var rolePattern = regexp.MustCompile(`^` + meta.RoleLogSyncer + `[A-Za-z0-9_]{0,40}$`)
-
-// ValidateLearnerRole returns an error if there is no such learner role.
-func ValidateLearnerRole(role string) error {
-	if role != "" && !rolePattern.MatchString(role) {
-		return fmt.Errorf("learner_role %.80q: want %s, or a name that begins with it", role, meta.RoleLogSyncer)
-	}
-	return nil
-}
-
 func (c *SyncRoleConfig) validate() error {
-	err := ValidateLearnerRole(c.LearnerRole)
+	err := configfile.ValidateLearnerRole(c.LearnerRole)
 	switch {
 	case c.LearnerRole != "" && len(c.RemoteSyncCluster) == 0:
 		err = errors.Join(err, errors.New("remote_sync_cluster is missing: give the address of the other cluster's placement driver, as in 10.1.0.1:18001"))

@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/zankv/zankv/cluster/configfile"
 )
 
 func TestUnits(t *testing.T) {
@@ -14,7 +16,7 @@ func TestUnits(t *testing.T) {
 		`{"memory_bytes": 1610612736, "wal_retain_seconds": 86400, "tick_ms": 200, "tombstone_ttl": 864000,
 		"rsync_limit": 10240, "rocksdb_opts": {"block_cache": 10000000}, "tags": {"disk_bytes": "many"}}`: &want,
 	} {
-		if _, err := Decode([]byte(text), c, nil); err != nil {
+		if _, err := configfile.Decode([]byte(text), c, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -22,7 +24,7 @@ func TestUnits(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 	for key, value := range map[string]string{"stop_seconds": "1500ms", "memory_bytes": "1d", "max_keys": "1M"} {
-		_, err := DecodeValues(map[string]any{key: value}, &got, nil)
+		_, err := configfile.DecodeValues(map[string]any{key: value}, &got, nil)
 		if err == nil || !strings.Contains(err.Error(), "key "+key) {
 			t.Errorf("%s=%s: got %v, want an error with the key", key, value, err)
 		}

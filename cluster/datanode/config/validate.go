@@ -14,6 +14,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/configfile"
 	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
 )
@@ -166,28 +167,7 @@ func (c *Config) Broadcast() (string, error) {
 	if c.BroadcastAddr != "" {
 		return c.BroadcastAddr, nil
 	}
-	return AddressOf(c.BroadcastInterface)
-}
-
-// AddressOf returns the first address of a network interface.
-func AddressOf(broadcastInterface string) (string, error) {
-	i, err := net.InterfaceByName(broadcastInterface)
-	if err != nil && broadcastInterface == "lo0" { // the original's files have macOS's name for loopback
-		i, err = net.InterfaceByName("lo")
-	}
-	if err != nil {
-		return "", fmt.Errorf("config: broadcast_interface %s: %w", broadcastInterface, err)
-	}
-	addrs, err := i.Addrs()
-	if err != nil {
-		return "", fmt.Errorf("config: broadcast_interface %s: %w", broadcastInterface, err)
-	}
-	for _, a := range addrs {
-		if ip, ok := a.(*net.IPNet); ok && !ip.IP.IsLinkLocalUnicast() {
-			return ip.IP.String(), nil
-		}
-	}
-	return "", fmt.Errorf("config: broadcast_interface %s has no address: give the address itself", broadcastInterface)
+	return configfile.AddressOf(c.BroadcastInterface)
 }
 
 // Node returns the node's registration, without id, hostname and version.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/redact"
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 )
 
@@ -20,51 +21,18 @@ type Request struct {
 	Rows       []engine.Range
 }
 
-// State is the state of a job.
-type State string
-
-// The states of a job.
-const (
-	Planned State = "dryrun"
-	Running State = "running"
-	Done    State = "done"
-	Stopped State = "stopped"
-	Failed  State = "failed"
-)
-
-// Progress says how far a job is.
-type Progress struct {
-	Scope   string `json:"scope"`
-	State   State  `json:"state"`
-	Message string `json:"message,omitempty"` // why it stopped or failed
-	// Partition is the one at which the job is, or at which it stopped.
-	Partition      string `json:"partition,omitempty"`
-	Partitions     int    `json:"partitions"`
-	PartitionsDone int    `json:"partitions_done"`
-	// Skipped names the partitions whose replicas left the node during the job.
-	Skipped []string `json:"skipped,omitempty"`
-	// Bytes estimates the size of the rows to compact. It is corrected at each partition.
-	Bytes     uint64 `json:"bytes"`
-	BytesDone uint64 `json:"bytes_done"`
-	// DiskBefore and DiskAfter are the sizes of the stores that are done.
-	DiskBefore uint64    `json:"disk_bytes_before"`
-	DiskAfter  uint64    `json:"disk_bytes_after"`
-	Started    time.Time `json:"started,omitzero"`
-	Seconds    float64   `json:"seconds"`
-}
-
 type job struct {
 	Request
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
 	done     chan struct{}
-	progress Progress // under the Optimizer's lock
+	progress nodeapi.OptimizeProgress // under the Optimizer's lock
 }
 
-func (j *job) progressLocked() Progress {
+func (j *job) progressLocked() nodeapi.OptimizeProgress {
 	p := j.progress
 	p.Skipped = slices.Clone(p.Skipped)
-	if p.State == Running {
+	if p.State == nodeapi.OptimizeRunning {
 		p.Seconds = time.Since(p.Started).Round(time.Millisecond).Seconds()
 	}
 	return p
@@ -83,15 +51,15 @@ func (j *job) await(ctx context.Context) error {
 	}
 }
 
-// Do runs a job and returns its last progress, whose State says how it ended. The error is ErrOff or
-// ErrRunning if the job is refused. If ctx ends, Do returns ctx's error, and the job continues.
-func (o *Optimizer) Do(ctx context.Context, req Request) (Progress, error) {
+// Do runs a job and returns its last progress, whose State says how it ended. The error is nodeapi.ErrOptimizeOff or
+// nodeapi.ErrOptimizeRunning if the job is refused. If ctx ends, Do returns ctx's error, and the job continues.
+func (o *Optimizer) Do(ctx context.Context, req Request) (nodeapi.OptimizeProgress, error) {
 	j, err := o.begin(req)
 	if err == nil {
 		err = j.await(ctx)
 	}
 	if err != nil {
-		return Progress{}, err
+		return nodeapi.OptimizeProgress{}, err
 	}
 	return j.progress, nil
 }
@@ -101,13 +69,15 @@ func (o *Optimizer) begin(req Request) (*job, error) {
 	defer o.mu.Unlock()
 	switch {
 	case o.mu.on.Err() != nil:
-		return nil, ErrOff
-	case o.mu.job != nil && o.mu.job.progress.State == Running:
-		return nil, ErrRunning
+		return nil, nodeapi.ErrOptimizeOff
+	case o.mu.job != nil && o.mu.job.progress.State == nodeapi.OptimizeRunning:
+		return nil, nodeapi.ErrOptimizeRunning
 	}
 	j := &job{Request: req, done: make(chan struct{})}
 	j.ctx, j.cancel = context.WithCancelCause(o.mu.on)
-	j.progress = Progress{Scope: req.Scope, State: Running, Partitions: len(req.Partitions), Started: time.Now().UTC()}
+	j.progress = nodeapi.OptimizeProgress{
+		Scope: req.Scope, State: nodeapi.OptimizeRunning, Partitions: len(req.Partitions), Started: time.Now().UTC(),
+	}
 	o.mu.job = j
 	o.jobs <- j // never waits, because Run has taken the job before this one
 	return j, nil
@@ -125,9 +95,11 @@ func (o *Optimizer) Cancel(ctx context.Context) error {
 }
 
 // Plan returns the size of a job without running it.
-func (o *Optimizer) Plan(req Request) (Progress, error) {
+func (o *Optimizer) Plan(req Request) (nodeapi.OptimizeProgress, error) {
 	_, total, err := o.sizes(req)
-	return Progress{Scope: req.Scope, State: Planned, Partitions: len(req.Partitions), Bytes: total}, err
+	return nodeapi.OptimizeProgress{
+		Scope: req.Scope, State: nodeapi.OptimizePlanned, Partitions: len(req.Partitions), Bytes: total,
+	}, err
 }
 
 // sizes estimates the bytes to compact in each partition.
@@ -148,7 +120,7 @@ func (o *Optimizer) sizes(req Request) (each []uint64, total uint64, err error) 
 	return each, total, nil
 }
 
-func (o *Optimizer) update(j *job, change func(*Progress)) {
+func (o *Optimizer) update(j *job, change func(*nodeapi.OptimizeProgress)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	change(&j.progress)
@@ -162,16 +134,16 @@ func (o *Optimizer) runJob(node context.Context, j *job) {
 	log := o.opts.Logger.With("scope", j.Scope)
 	log.Info("optimising begins", "partitions", len(j.Partitions))
 	err := o.compactAll(j)
-	var last Progress
-	o.update(j, func(p *Progress) {
+	var last nodeapi.OptimizeProgress
+	o.update(j, func(p *nodeapi.OptimizeProgress) {
 		*p = j.progressLocked()
 		switch {
 		case err == nil:
-			p.State, p.Partition = Done, ""
+			p.State, p.Partition = nodeapi.OptimizeDone, ""
 		case errors.Is(err, context.Canceled):
-			p.State, p.Message = Stopped, context.Cause(j.ctx).Error()
+			p.State, p.Message = nodeapi.OptimizeStopped, context.Cause(j.ctx).Error()
 		default:
-			p.State, p.Message = Failed, redact.Data(err.Error())
+			p.State, p.Message = nodeapi.OptimizeFailed, redact.Data(err.Error())
 		}
 		last = *p
 	})
@@ -189,11 +161,13 @@ func (o *Optimizer) compactAll(j *job) error {
 		return err
 	}
 	for i, name := range j.Partitions {
-		o.update(j, func(p *Progress) { p.Partition, p.Bytes = name, p.BytesDone+total })
+		o.update(j, func(p *nodeapi.OptimizeProgress) { p.Partition, p.Bytes = name, p.BytesDone+total })
 		total -= sizes[i]
 		switch err := o.compactPartition(j, name, total); {
 		case errors.Is(err, partition.ErrClosed):
-			o.update(j, func(p *Progress) { p.Skipped, p.Bytes = append(p.Skipped, name), p.BytesDone+total })
+			o.update(j, func(p *nodeapi.OptimizeProgress) {
+				p.Skipped, p.Bytes = append(p.Skipped, name), p.BytesDone+total
+			})
 		case err != nil:
 			return fmt.Errorf("partition %s: %w", name, err)
 		}
@@ -214,19 +188,19 @@ func (o *Optimizer) compactPartition(j *job, name string, later uint64) error {
 	if err != nil {
 		return err
 	}
-	o.update(j, func(p *Progress) { p.Bytes = p.BytesDone + bytesOf(pieces) + later })
+	o.update(j, func(p *nodeapi.OptimizeProgress) { p.Bytes = p.BytesDone + bytesOf(pieces) + later })
 	before, _ := r.EngineMetrics()
 	for _, piece := range pieces {
 		if err := o.compact(j.ctx, r, piece.Range); err != nil {
 			return err
 		}
-		o.update(j, func(p *Progress) { p.BytesDone += piece.Bytes })
+		o.update(j, func(p *nodeapi.OptimizeProgress) { p.BytesDone += piece.Bytes })
 	}
 	after, open := r.EngineMetrics()
 	if !open {
 		return partition.ErrClosed
 	}
-	o.update(j, func(p *Progress) {
+	o.update(j, func(p *nodeapi.OptimizeProgress) {
 		p.PartitionsDone++
 		p.DiskBefore += before.DiskBytes
 		p.DiskAfter += after.DiskBytes

@@ -10,6 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 )
 
@@ -24,10 +25,8 @@ const (
 	pauseFactor = 4
 )
 
-// Errors that refuse a job or stop it.
+// Errors that stop a job.
 var (
-	ErrOff      = errors.New("optimising is switched off on this node: POST /kv/enable_optimize switches it on")
-	ErrRunning  = errors.New("this node is already optimising: GET /kv/optimize shows the progress")
 	errNoRoom   = errors.New("too little free disk space to rewrite files")
 	errCanceled = errors.New("stopped by DELETE /kv/optimize")
 	errShutdown = errors.New("the node stops")
@@ -86,27 +85,17 @@ func (o *Optimizer) Run(ctx context.Context) {
 	}
 }
 
-// Status is the state of a node's optimizer.
-type Status struct {
-	Enabled bool `json:"enabled"`
-	Running bool `json:"running"` // a job is
-	// DeletedRanges counts the deleted ranges of keys that aren't compacted yet.
-	DeletedRanges int `json:"deleted_ranges"`
-	// Job is the running or the last job. It is nil if the node has had none since its start.
-	Job *Progress `json:"job,omitempty"`
-}
-
 // Status returns the present state.
-func (o *Optimizer) Status() Status {
+func (o *Optimizer) Status() nodeapi.OptimizeStatus {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	s := Status{Enabled: o.mu.on.Err() == nil, DeletedRanges: o.mu.reclaiming}
+	s := nodeapi.OptimizeStatus{Enabled: o.mu.on.Err() == nil, DeletedRanges: o.mu.reclaiming}
 	for _, d := range o.mu.deleted {
 		s.DeletedRanges += len(d.ranges)
 	}
 	if o.mu.job != nil {
 		s.Job = new(o.mu.job.progressLocked())
-		s.Running = s.Job.State == Running
+		s.Running = s.Job.State == nodeapi.OptimizeRunning
 	}
 	return s
 }
@@ -125,7 +114,7 @@ func (o *Optimizer) Enable() {
 // no job runs any longer, or ctx's error.
 func (o *Optimizer) Disable(ctx context.Context) error {
 	o.mu.Lock()
-	o.mu.switchOff(ErrOff)
+	o.mu.switchOff(nodeapi.ErrOptimizeOff)
 	j := o.mu.job
 	o.mu.Unlock()
 	return j.await(ctx)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
 )
 
@@ -161,8 +162,10 @@ func (t *turn) found(ctx context.Context, o *outcome, odd meta.NodeID) {
 	if t.rec.has(odd) {
 		return
 	}
-	d := Difference{Odd: odd, Groups: o.groups, Where: t.locate(ctx, o, odd), Time: time.Now(), Pass: t.rec.Pass}
-	t.rec.add(difference{Difference: d, From: o.from, To: o.to})
+	d := nodeapi.ScrubDifference{
+		Odd: odd, Groups: o.groups, Where: t.locate(ctx, o, odd), Time: time.Now(), Pass: t.rec.Pass,
+	}
+	t.rec.add(difference{ScrubDifference: d, From: o.from, To: o.to})
 	t.s.differences.Add(1)
 	log := t.s.opts.Logger.With("partition", t.Name(), "groups", fmt.Sprint(o.groups), "where", d.Where)
 	if odd == 0 {

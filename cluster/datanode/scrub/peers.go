@@ -19,9 +19,6 @@ import (
 	"github.com/zankv/zankv/cluster/store"
 )
 
-// Path is the beginning of the routes. A leader posts its requests to Path/PARTITION/replica.
-const Path = "/cluster/scrub"
-
 const (
 	// sumWithin bounds a request for a sum, tellWithin the others.
 	sumWithin  = 30 * time.Second
@@ -120,7 +117,8 @@ func (s *Scrubber) post(ctx context.Context, node meta.NodeID, name string, req 
 		return err
 	}
 	resp, err := nodeapi.Client{HTTP: s.opts.Peers, Limit: mostBytes}.Do(ctx, nodeapi.Request{
-		Method: http.MethodPost, Address: address, Node: node, Target: Path + "/" + name + "/replica", Body: body,
+		Method: http.MethodPost, Address: address, Node: node,
+		Target: nodeapi.ScrubPath + "/" + name + "/replica", Body: body,
 	})
 	switch {
 	case resp == nil:

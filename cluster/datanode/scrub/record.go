@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // record is the state of one partition's comparisons. Nodes exchange and save it as JSON. A record
@@ -48,24 +49,11 @@ type record struct {
 	// Found has the first difference of each odd replica, and the first tie.
 	Found []difference `json:"found,omitempty"`
 	// Rebuilt is the difference for which a replica was last told to rebuild itself.
-	Rebuilt *Difference `json:"rebuilt,omitempty"`
-}
-
-// Difference describes a part in which replicas differ.
-type Difference struct {
-	// Odd is the node whose replica is wrong; 0 for a tie.
-	Odd meta.NodeID `json:"node_id,omitempty"`
-	// Groups are the nodes that have answered. Those of one group agree.
-	Groups [][]meta.NodeID `json:"groups"`
-	// Where names the first key that differs, if that was found.
-	Where string    `json:"where,omitempty"`
-	Time  time.Time `json:"time"`
-	// Pass is the number of the pass that found it.
-	Pass uint64 `json:"pass"`
+	Rebuilt *nodeapi.ScrubDifference `json:"rebuilt,omitempty"`
 }
 
 type difference struct {
-	Difference
+	nodeapi.ScrubDifference
 	From []byte `json:"from,omitempty"`
 	To   []byte `json:"to,omitempty"`
 }

@@ -31,7 +31,7 @@ func (r *record) clearance(req nodeapi.ClearanceRequest, partition string) (c no
 	c.Pass, c.Bytes = req.Pass, r.Bytes
 	recent := req.Pass != 0 && r.Pass >= req.Pass
 	switch {
-	case r.state() == Undecided:
+	case r.state() == nodeapi.ScrubUndecided:
 		c.Obstacle = "the replicas differ, and no majority decides: placedriver ctl partition compare " + partition
 	case len(r.Found) > 0: // a repair is under way, and a pass follows it
 	case !recent:

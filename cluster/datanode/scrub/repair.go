@@ -68,7 +68,7 @@ func (t *turn) replace(ctx context.Context, d *difference, instance string, good
 			return false
 		}
 		log.Warn("a replica that differs is rebuilt from this one", "node", uint64(d.Odd))
-		rebuilt := d.Difference
+		rebuilt := d.ScrubDifference
 		rebuilt.Time = time.Now()
 		t.rec.Rebuilt = &rebuilt
 		return true

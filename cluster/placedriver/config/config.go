@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/zankv/zankv/cdc/base/secure"
-	"github.com/zankv/zankv/cluster/datanode/config"
+	"github.com/zankv/zankv/cluster/configfile"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/loglevel"
 	"github.com/zankv/zankv/cluster/placedriver"
@@ -23,8 +23,8 @@ import (
 // Config is a placement driver's configuration. Default has the defaults.
 type Config struct {
 	// ClusterID and EtcdAddresses identify the cluster and its metadata. Required.
-	ClusterID     string           `json:"cluster_id"`
-	EtcdAddresses config.Addresses `json:"cluster_leadership_addresses"`
+	ClusterID     string               `json:"cluster_id"`
+	EtcdAddresses configfile.Addresses `json:"cluster_leadership_addresses"`
 	meta.Access
 	secure.Settings
 	// HTTPAddress is where the HTTP API listens, host:port (default 0.0.0.0:18001).
@@ -35,7 +35,7 @@ type Config struct {
 	BroadcastInterface string `json:"broadcast_interface,omitempty"`
 	// Allow lists the addresses and networks that may change the cluster, besides this machine and the
 	// cluster's processes, as in a data node's configuration.
-	Allow config.Addresses `json:"allow,omitempty"`
+	Allow configfile.Addresses `json:"allow,omitempty"`
 	// TrustLoopback is as in a data node's configuration (default true).
 	TrustLoopback bool `json:"trust_loopback"`
 	// OperatorTokenFile has the operator's token on its first line, the same as the data nodes have.
@@ -50,14 +50,14 @@ type Config struct {
 	// AutoBalance and BalanceInterval are the first settings of a cluster: whether healthy replicas
 	// move for balance, and the first and last hour of the day in which they do. `placedriver ctl
 	// balance` changes them.
-	AutoBalance     bool             `json:"auto_balance_and_migrate"`
-	BalanceInterval config.Addresses `json:"balance_interval"`
+	AutoBalance     bool                 `json:"auto_balance_and_migrate"`
+	BalanceInterval configfile.Addresses `json:"balance_interval"`
 	// ReplaceAfterSeconds is how long a data node must be away until its replicas are rebuilt on
 	// other nodes (default 960).
 	ReplaceAfterSeconds int64 `json:"replace_after_seconds"`
 	// FilterNamespaces must be empty. In the original ZanKV it keeps namespaces from other clusters,
 	// so ignoring it would send them there.
-	FilterNamespaces config.Addresses `json:"filter_namespaces,omitempty"`
+	FilterNamespaces configfile.Addresses `json:"filter_namespaces,omitempty"`
 	// Ignored lists the keys of the file that have no effect.
 	Ignored []string `json:"-"`
 }
@@ -65,14 +65,14 @@ type Config struct {
 // Default returns a configuration with every default. Required keys are empty.
 func Default() *Config {
 	return &Config{
-		HTTPAddress: "0.0.0.0:18001", BalanceInterval: config.Addresses{"2", "4"}, ReplaceAfterSeconds: 960,
+		HTTPAddress: "0.0.0.0:18001", BalanceInterval: configfile.Addresses{"2", "4"}, ReplaceAfterSeconds: 960,
 		TrustLoopback: true,
 	}
 }
 
 // Load reads a configuration file. It doesn't check it, because options may complete it.
 func Load(file string) (*Config, error) {
-	b, err := config.Read(file)
+	b, err := configfile.Read(file)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +82,7 @@ func Load(file string) (*Config, error) {
 		Alias string `json:"broadcast_addr"`
 	}{Config: c}
 	if c.Ignored, err = decode(file, b, &keys); err == nil {
-		c.BroadcastAddress, err = config.OneAddress(c.BroadcastAddress, keys.Alias)
+		c.BroadcastAddress, err = configfile.OneAddress(c.BroadcastAddress, keys.Alias)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("config: %s: %w", file, err)
@@ -115,7 +115,7 @@ func (c *Config) Validate() error {
 	if _, err := c.Allowed(); err != nil {
 		errs = append(errs, err)
 	}
-	if err := config.ValidateLearnerRole(c.LearnerRole); err != nil {
+	if err := configfile.ValidateLearnerRole(c.LearnerRole); err != nil {
 		errs = append(errs, err)
 	}
 	if len(c.FilterNamespaces) > 0 {
@@ -144,7 +144,7 @@ func (c *Config) listen() (host string, port int, err error) {
 
 // Allowed returns the networks of Allow.
 func (c *Config) Allowed() ([]netip.Prefix, error) {
-	return (&config.AccessConfig{Allow: c.Allow}).Allowed()
+	return configfile.Allowed(c.Allow)
 }
 
 // Window returns the hours in which healthy replicas may move.
@@ -165,7 +165,7 @@ func (c *Config) Driver() (meta.Driver, error) {
 			return meta.Driver{}, fmt.Errorf("broadcast_address %w", meta.ValidateHost(host))
 		}
 	case c.BroadcastInterface != "":
-		if host, err = config.AddressOf(c.BroadcastInterface); err != nil {
+		if host, err = configfile.AddressOf(c.BroadcastInterface); err != nil {
 			return meta.Driver{}, err
 		}
 	case host == "" || ip != nil && ip.IsUnspecified():

@@ -8,7 +8,7 @@ import (
 
 	"github.com/BurntSushi/toml"
 
-	"github.com/zankv/zankv/cluster/datanode/config"
+	"github.com/zankv/zankv/cluster/configfile"
 )
 
 // OriginalKeys are the keys of the original ZanKV's placement driver that have no effect here.
@@ -20,7 +20,7 @@ var OriginalKeys = []string{
 // begins with a brace or the file's name says so, and otherwise TOML.
 func decode(file string, text []byte, c any) (ignored []string, err error) {
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) || filepath.Ext(file) == ".json" {
-		return config.Decode(text, c, OriginalKeys)
+		return configfile.Decode(text, c, OriginalKeys)
 	}
 	var values map[string]any
 	if err := toml.Unmarshal(text, &values); err != nil {
@@ -29,5 +29,5 @@ func decode(file string, text []byte, c any) (ignored []string, err error) {
 		}
 		return nil, err
 	}
-	return config.DecodeValues(values, c, OriginalKeys)
+	return configfile.DecodeValues(values, c, OriginalKeys)
 }

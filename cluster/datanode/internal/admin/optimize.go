@@ -33,7 +33,7 @@ func (a compactions) routes(mux *http.ServeMux) {
 	})
 	mux.HandleFunc("GET /kv/optimize", func(w http.ResponseWriter, _ *http.Request) {
 		nodeapi.Reply(w, struct {
-			optimize.Status
+			nodeapi.OptimizeStatus
 			Note string `json:"note"`
 		}{a.optimizer.Status(), "GET starts nothing: POST /kv/optimize does"})
 	})
@@ -118,7 +118,7 @@ func (a compactions) optimize(w http.ResponseWriter, req *http.Request, part str
 		}
 		job.Scope = part + "namespace " + name
 	}
-	var last optimize.Progress
+	var last nodeapi.OptimizeProgress
 	var err error
 	if dryRun {
 		last, err = a.optimizer.Plan(job)
@@ -126,13 +126,13 @@ func (a compactions) optimize(w http.ResponseWriter, req *http.Request, part str
 		last, err = a.optimizer.Do(req.Context(), job)
 	}
 	switch {
-	case errors.Is(err, optimize.ErrOff), errors.Is(err, optimize.ErrRunning):
+	case errors.Is(err, nodeapi.ErrOptimizeOff), errors.Is(err, nodeapi.ErrOptimizeRunning):
 		nodeapi.Refuse(w, http.StatusConflict, err)
 	case err != nil:
 		nodeapi.Refuse(w, http.StatusInternalServerError, err)
-	case last.State == optimize.Stopped:
+	case last.State == nodeapi.OptimizeStopped:
 		nodeapi.ReplyStatus(w, http.StatusConflict, last)
-	case last.State == optimize.Failed:
+	case last.State == nodeapi.OptimizeFailed:
 		nodeapi.ReplyStatus(w, http.StatusInternalServerError, last)
 	default:
 		nodeapi.Reply(w, last)

@@ -152,21 +152,21 @@ func (a *Scrubs) clearRemoval(w http.ResponseWriter, req *http.Request) {
 
 // tellScrubs answers GET /cluster/scrub with the partitions that this node leads.
 func (a *Scrubs) tellScrubs(w http.ResponseWriter, req *http.Request) {
-	all := []scrub.Status{}
-	a.eachScrub(func(ns *replicas.Namespace, s *scrub.Status) {
+	all := []nodeapi.ScrubStatus{}
+	a.eachScrub(func(ns *replicas.Namespace, s *nodeapi.ScrubStatus) {
 		if a.o.Auth.MayRead(req, ns) != nil {
 			s.HideKeys()
 		}
 		all = append(all, *s)
 	})
-	slices.SortFunc(all, func(a, b scrub.Status) int {
+	slices.SortFunc(all, func(a, b nodeapi.ScrubStatus) int {
 		return replicas.PartitionID(a.Partition).Compare(replicas.PartitionID(b.Partition))
 	})
 	nodeapi.Reply(w, map[string]any{"background": !a.o.Scrub.Off, "partitions": all})
 }
 
 // eachScrub visits the status of the partitions that this node leads. A follower's may be old.
-func (a *Scrubs) eachScrub(visit func(*replicas.Namespace, *scrub.Status)) {
+func (a *Scrubs) eachScrub(visit func(*replicas.Namespace, *nodeapi.ScrubStatus)) {
 	for ns, r := range a.o.Table.All {
 		if r.Leading() {
 			s := a.Scrubber.Status(scrubbed(ns, r))
@@ -182,13 +182,13 @@ func (a *Scrubs) AddTo(p *health.Picture) {
 			p.Comparisons = append(p.Comparisons, health.Comparison{Partition: r.Name(), Odd: []uint64{p.Node}})
 		}
 	}
-	a.eachScrub(func(_ *replicas.Namespace, s *scrub.Status) {
+	a.eachScrub(func(_ *replicas.Namespace, s *nodeapi.ScrubStatus) {
 		if !s.Overdue && len(s.Differences) == 0 {
 			return
 		}
 		c := health.Comparison{
 			Partition: s.Partition, Compared: s.Compared, Overdue: s.Overdue, Missing: s.Missing,
-			Undecided: s.State == scrub.Undecided,
+			Undecided: s.State == nodeapi.ScrubUndecided,
 		}
 		for _, d := range s.Differences {
 			if d.Odd == 0 {
@@ -213,7 +213,7 @@ func (a *Scrubs) Collect(out metric.Scrape) {
 	bytes, differences := a.Scrubber.Totals()
 	out.Counter(scrubBytes, uint64(bytes))
 	out.Counter(scrubDifferences, uint64(differences))
-	a.eachScrub(func(_ *replicas.Namespace, s *scrub.Status) {
+	a.eachScrub(func(_ *replicas.Namespace, s *nodeapi.ScrubStatus) {
 		out.Gauge(scrubCompared, float64(max(s.Compared.Unix(), 0)), s.Partition)
 	})
 }

@@ -1,8 +1,7 @@
-package config
+package configfile
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -120,12 +119,4 @@ func keyOf(u *json.UnmarshalTypeError) string {
 
 func line(b []byte, offset int64) int {
 	return 1 + bytes.Count(b[:min(int(offset), len(b))], []byte("\n"))
-}
-
-// OneAddress returns the value of broadcast_address or broadcast_addr, which are two names of one key.
-func OneAddress(a, b string) (string, error) {
-	if a != "" && b != "" && a != b {
-		return "", errors.New("broadcast_address and broadcast_addr differ: they are the same key, so remove one")
-	}
-	return cmp.Or(a, b), nil
 }
