@@ -36,8 +36,9 @@ func withPackage(p page, dir string) page {
 	return p
 }
 
-// TestLifeOfMachines installs the last release from its .deb. While a client writes, the machines are upgraded and
-// rebooted, and get the faults that units must cope with. Then one is added and removed, and one is replaced.
+// TestLifeOfMachines installs the last release from its .deb. While a client writes, the machines are upgraded,
+// downgraded, upgraded again and rebooted, and get the faults that units must cope with. Then one is added and
+// removed, and one is replaced.
 func TestLifeOfMachines(t *testing.T) {
 	released := releasedPackage(t)
 	if debian(t, "host"); !apart(t) {
@@ -59,9 +60,12 @@ func TestLifeOfMachines(t *testing.T) {
 	}
 	sh.follow(changes[:add])
 
-	sh.follow(readPage(t, "upgrading.md"))
-	want(t, sh.run(`on $c 'cmp /usr/bin/zankv /proc/$(systemctl show -P MainPID zankv)/exe; zankv --version'`),
-		regexp.QuoteMeta(sh.run("zankv --version")))
+	current := regexp.QuoteMeta(sh.run("zankv --version"))
+	rollTo(t, sh, "/new", current)
+	healthy()
+	rollTo(t, sh, "/released", ` 1\.3\.0\b`)
+	healthy()
+	rollTo(t, sh, "/new", current)
 	healthy()
 	for _, m := range all[:3] {
 		sh.run("placedriver ctl node safe-to-stop $(node_id " + m.address + ") --wait")
@@ -90,6 +94,19 @@ func TestLifeOfMachines(t *testing.T) {
 	sh.run("until placedriver ctl namespace set shop --replicas 3; do sleep 1; done")
 	w.stop()
 	w.check(t, client(t, sh, all[4:]))
+}
+
+// rollTo follows the manual's rolling upgrade with the .deb in dir, and checks the version of the running nodes.
+func rollTo(t *testing.T, sh *shell, dir, version string) {
+	steps := readPage(t, "upgrading.md")
+	for i := range steps {
+		steps[i].commands = strings.ReplaceAll(steps[i].commands, "/new/", dir+"/")
+	}
+	sh.follow(steps)
+	for _, host := range []string{"$a", "$b", "$c"} {
+		want(t, sh.run("on "+host+` 'cmp /usr/bin/zankv /proc/$(systemctl show -P MainPID zankv)/exe &&
+			zankv --version'`), version)
+	}
 }
 
 func checkUnits(t *testing.T, sh *shell) {
