@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -256,6 +257,43 @@ func TestFullDiskIsFreedWithoutWrites(t *testing.T) {
 			c.T.Errorf("the value has %s bytes", got)
 		}
 		c.Green()
+	})
+}
+
+// A compaction may fill the disk for less than a second. Deleting keys must help then, too.
+func TestDeletesFreeADiskThatWasBrieflyFull(t *testing.T) {
+	const size, value, keys = 64 << 20, 200 << 10, 30
+	var full atomic.Bool
+	var used atomic.Uint64
+	disk := func(n *Node, o *datanode.Options) {
+		hangSmallDisk(size, 1<<20)(n, o)
+		measure := o.DiskSpace
+		o.DiskSpace = func(dir string) (uint64, uint64) {
+			free, _ := measure(dir)
+			if used.Store(size - free); full.Load() {
+				return 0, size
+			}
+			return free, size
+		}
+	}
+	Run(t, Options{Nodes: 1, NoDriver: true, Rocks: true, Node: disk}, func(c *Cluster) {
+		n, random, noise := c.Nodes[0], rand.NewChaCha8([32]byte{}), make([]byte, value)
+		for i := range keys {
+			_, _ = random.Read(noise)
+			n.Must("SET", fmt.Sprint("k", i), string(noise))
+			c.Sleep(200 * time.Millisecond)
+		}
+		full.Store(true)
+		c.Sleep(500 * time.Millisecond)
+		full.Store(false)
+		c.Sleep(time.Second)
+		n.Must("FLUSHALL")
+		c.Await("the space of the deleted keys", func() error {
+			if got := used.Load(); got > keys*value*2/3 {
+				return fmt.Errorf("%d bytes are used", got)
+			}
+			return nil
+		})
 	})
 }
 

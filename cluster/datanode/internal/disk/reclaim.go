@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
-	"github.com/zankv/zankv/cluster/multiraft"
 )
 
 // Reclaimer frees the disk space that the stores don't need.
@@ -18,6 +17,8 @@ type Reclaimer struct {
 
 // ReclaimStores has the stores compacted while the disk is full, until ctx ends: each of them at first,
 // and then those that change. RocksDB frees deleted rows only in the course of further writes.
+//
+// A disk at the limit may be full only between two ticks, so a recent shortage counts too.
 func (c *Reclaimer) ReclaimStores(ctx context.Context) error {
 	type change struct {
 		index uint64
@@ -33,7 +34,7 @@ func (c *Reclaimer) ReclaimStores(ctx context.Context) error {
 		case <-ticker.C:
 		}
 		before := changes
-		if changes = nil; c.Space.Now() == multiraft.SpaceEnough {
+		if changes = nil; !c.Space.fullWithin(compactAfter) {
 			continue
 		}
 		changes = map[string]change{}

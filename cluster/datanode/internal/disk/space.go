@@ -56,6 +56,7 @@ func OpenSpace(o SpaceOptions) *Space {
 type spaceState struct {
 	Volumes
 	dataSpace, logSpace multiraft.Space
+	lastFull            time.Time // when writes were last refused
 	// On the data directory's disk, the log gives up reclaimable bytes before the disk is low, and yieldable bytes
 	// before it is full.
 	reclaimable, yieldable uint64
@@ -66,6 +67,9 @@ func (s *Space) Now() multiraft.Space {
 	now := s.last.Load()
 	return max(now.dataSpace, now.logSpace)
 }
+
+// fullWithin reports whether a disk is full, or has been within the last d.
+func (s *Space) fullWithin(d time.Duration) bool { return time.Since(s.last.Load().lastFull) < d }
 
 // Refusal returns the reply to a write that a disk has no space for, or "".
 func (s *Space) Refusal() string {
@@ -110,6 +114,9 @@ func (s *Space) lookAtSpace() {
 	} else {
 		now.reclaimable, now.yieldable = s.fitLog(&now.data, claimed)
 		now.log = now.data
+	}
+	if max(now.dataSpace, now.logSpace) != multiraft.SpaceEnough {
+		now.lastFull = time.Now()
 	}
 	s.last.Store(&now)
 }
