@@ -29,8 +29,8 @@ type CreateOptions struct {
 	// MinNodes is the number of suitable live nodes to wait for. It is at least the number of
 	// replicas.
 	MinNodes int
-	// Wait bounds the time to wait for these nodes and for the metadata store. 0 means no limit
-	// besides ctx.
+	// Wait bounds the time until the metadata store shows these nodes, but not the work after that.
+	// 0 means no limit besides ctx.
 	Wait time.Duration
 }
 
@@ -42,12 +42,7 @@ func CreateNamespace(ctx context.Context, s Store, o CreateOptions) (meta.Namesp
 	if err := ns.Validate(); err != nil {
 		return ns, err
 	}
-	if o.Wait > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, o.Wait)
-		defer cancel()
-	}
-	v, candidates, err := candidates(ctx, s, ns, max(o.MinNodes, ns.Replicas))
+	v, candidates, err := candidates(ctx, s, &o)
 	if err != nil {
 		return ns, err
 	}
@@ -83,8 +78,14 @@ func knownFormat(v *meta.View) int {
 	return known
 }
 
-// candidates waits until at least atLeast suitable nodes are live. It also returns the view that has them.
-func candidates(ctx context.Context, s Store, ns meta.Namespace, atLeast int) (*meta.View, []placement.Candidate, error) {
+// candidates waits until enough suitable nodes are live. It also returns the view that has them.
+func candidates(ctx context.Context, s Store, o *CreateOptions) (*meta.View, []placement.Candidate, error) {
+	if o.Wait > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, o.Wait)
+		defer cancel()
+	}
+	ns, atLeast := o.Namespace, max(o.MinNodes, o.Namespace.Replicas)
 	var last *meta.View
 	var fit []placement.Candidate
 	err := until(ctx, s, func(v *meta.View) bool {

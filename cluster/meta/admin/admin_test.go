@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/memmeta"
 	"github.com/zankv/zankv/cluster/meta/metatest"
@@ -65,6 +66,27 @@ func TestWaitsForNodes(t *testing.T) {
 			if n := len(s.View().PlacedOn(id)); n != 2 {
 				t.Errorf("node %d holds %d replicas, want 2", id, n)
 			}
+		}
+	})
+}
+
+// slowStore needs four seconds to store a namespace.
+type slowStore struct{ Store }
+
+func (s slowStore) CreateNamespace(ctx context.Context, ns meta.Namespace, p []meta.Placement) (meta.Namespace, error) {
+	if err := wait.For(ctx, 4*time.Second); err != nil {
+		return ns, err
+	}
+	return s.Store.CreateNamespace(ctx, ns, p)
+}
+
+func TestCreationOutlastsTheWaitForNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := memmeta.New()
+		addNode(t, s)
+		o := CreateOptions{Namespace: namespace(1, 1), Wait: time.Second}
+		if _, err := CreateNamespace(t.Context(), slowStore{s}, o); err != nil || len(s.View().Namespaces) != 1 {
+			t.Fatalf("got %d namespaces and %v, want one", len(s.View().Namespaces), err)
 		}
 	})
 }
