@@ -29,7 +29,10 @@ public class ClusterMode {
     @SuppressWarnings("unchecked")
     public static void main(String[] args) throws Exception {
         Config config = new Config();
-        config.useClusterServers().addNodeAddress("redis://" + System.getenv("ADDRESS"));
+        // Redisson keeps its first map of slots here, and follows redirections. Its updates of the map break running
+        // commands, and can drop a master for good: see deployments/manual/applications.md.
+        config.useClusterServers().addNodeAddress("redis://" + System.getenv("ADDRESS"))
+            .setScanInterval(Integer.MAX_VALUE);
         RedissonClient client = Redisson.create(config);
         try (var context = new AnnotationConfigApplicationContext(ClusterMode.class)) {
             for (int i = 0; i < 2; i++) {
