@@ -57,6 +57,7 @@ func TestKafkaOAuth(t *testing.T) {
 		must(t, end.name, p.Start())
 		t.Cleanup(p.Kill)
 		showLogs(t, p.LogTail)
+		must(t, end.name, p.AwaitOutput(bounded(t), "syncer started"))
 	}
 	source, target := plain(t, a.Nodes[0].Bound("default")), plain(t, b.Nodes[0].Bound("default"))
 	delivered := func(key string) {

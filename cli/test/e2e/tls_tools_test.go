@@ -268,7 +268,7 @@ func TestKafkaLinkAndRepairWithTLS(t *testing.T) {
 		line := append([]string{"sync", "--source", source, "--target", target}, near.options("syncer")...)
 		return background(t, built.CDC, line...)
 	}
-	link(a, a.grpc, topic)
+	must(t, "producer", link(a, a.grpc, topic).AwaitOutput(bounded(t), "syncer started"))
 	consumer := link(b, topic, b.grpc)
 	a.reaches(t, b, "first")
 	a.reaches(t, b, "second") // from the log, even if the first came with the full sync

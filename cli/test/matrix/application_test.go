@@ -155,6 +155,7 @@ func (p *pair) link(to string, flags ...string) {
 		p.syncers = append(p.syncers, p.background(p.CDC, append([]string{"sync", "--source", from, "--target", to}, flags...)...))
 	}
 	if sync(p.a.grpc, to); to != p.b.grpc {
+		must(p.T, p.syncers[len(p.syncers)-1].AwaitOutput(p.Context(), "syncer started"))
 		sync(to, p.b.grpc)
 	}
 	p.await("the target's status", func() error {

@@ -37,7 +37,8 @@ func byFullSync(tr *trip) end {
 // throughKafka has the first phase in a full sync, and the second in the log's topic.
 func throughKafka(tr *trip) end {
 	topic, b := "kafka://"+tr.broker()+"/"+tr.topic("link"), tr.target("behind-kafka", "--syncer-write-only")
-	tr.background(tr.CDC, "sync", "--source", tr.source().grpc, "--target", topic)
+	producer := tr.background(tr.CDC, "sync", "--source", tr.source().grpc, "--target", topic)
+	must(tr.T, producer.AwaitOutput(tr.Context(), "syncer started"))
 	tr.background(tr.CDC, "sync", "--source", topic, "--target", b.grpc)
 	tr.reaches(tr.at(b.redis), tr.story.before)
 	tr.change()
