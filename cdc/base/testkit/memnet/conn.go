@@ -38,6 +38,7 @@ type pipe struct {
 	unread                      bytes.Buffer
 	underWay                    []packet // the end of unread, oldest first
 	writerClosed, readerClosed  bool
+	refusesFrom                 time.Time // when the reader's close reaches the writer
 	broken                      bool
 	writing                     bool // a Write waits for room; others must not get between its bytes
 	readDeadline, writeDeadline time.Time
@@ -168,6 +169,7 @@ func (c *conn) Write(b []byte) (written int, err error) {
 	defer p.Unlock()
 	for myTurn := false; ; {
 		obstacle := c.host.network.obstacle(c.dialer, c.listener)
+		refuses := passed(p.refusesFrom)
 		switch {
 		case p.writerClosed:
 			return written, c.failure("write", net.ErrClosed)
@@ -175,7 +177,7 @@ func (c *conn) Write(b []byte) (written int, err error) {
 			return written, c.failure("write", syscall.ECONNRESET)
 		case passed(p.writeDeadline):
 			return written, c.failure("write", os.ErrDeadlineExceeded)
-		case p.readerClosed && obstacle == nil:
+		case refuses && obstacle == nil:
 			return written, c.failure("write", syscall.EPIPE)
 		case !myTurn && !p.writing:
 			myTurn, p.writing = true, true
@@ -188,19 +190,39 @@ func (c *conn) Write(b []byte) (written int, err error) {
 			}
 			p.changed.notify()
 		}
-		p.waitLocked(p.writeDeadline, obstacle)
+		until := p.writeDeadline
+		if !refuses {
+			until = sooner(until, p.refusesFrom)
+		}
+		p.waitLocked(until, obstacle)
 	}
 }
 
 // CloseWrite lets the other end read EOF after the bytes that were written.
 func (c *conn) CloseWrite() error {
-	c.out.change(func() {
-		c.out.writerClosed = true
-		c.out.sendLocked(nil, c.delay())
-	})
+	c.sendEnd()
 	return nil
 }
 
+// sendEnd sends the end of the stream, at most once, and returns the time of its arrival.
+func (c *conn) sendEnd() (arrives time.Time) {
+	p, delay := c.out, c.delay()
+	arrives = time.Now().Add(delay)
+	p.change(func() {
+		if !p.writerClosed {
+			p.writerClosed = true
+			p.sendLocked(nil, delay)
+		}
+		for _, sent := range p.underWay {
+			if sent.arrives.After(arrives) {
+				arrives = sent.arrives
+			}
+		}
+	})
+	return arrives
+}
+
+// Close lets the other end's writes fail, but not before it can read EOF.
 func (c *conn) Close() (err error) {
 	c.in.change(func() {
 		if c.in.readerClosed {
@@ -208,7 +230,8 @@ func (c *conn) Close() (err error) {
 		}
 		c.in.readerClosed = true
 	})
-	_ = c.CloseWrite() // can't fail
+	arrives := c.sendEnd()
+	c.in.change(func() { c.in.refusesFrom = sooner(c.in.refusesFrom, arrives) })
 	n := c.host.network
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -123,6 +123,29 @@ func TestDelayHoldsBetweenSites(t *testing.T) {
 	})
 }
 
+// After a failed write, gRPC retries without a pause until its reader fails too. A bubble's clock would stand still.
+func TestWritesFailOnlyWhenTheCloseHasArrived(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := New()
+		a, b := n.Host(), n.Host()
+		near, far, _ := connect(t, a, b)
+		began := time.Now()
+		n.Delay(a, b, time.Minute)
+		_, err := far.Write([]byte("holds up the close"))
+		n.Delay(a, b, time.Second)
+		expect(t, "write and close", errors.Join(err, far.Close()), nil)
+
+		_, err = near.Write(make([]byte, bufferBytes+1))
+		expect(t, "write", err, syscall.EPIPE)
+		wrote := time.Since(began)
+		_, err = io.ReadAll(near)
+		expect(t, "read", err, nil)
+		if read := time.Since(began); wrote != time.Minute || read != time.Minute {
+			t.Errorf("the write ended after %v and the read after %v, want a minute for both", wrote, read)
+		}
+	})
+}
+
 func TestResetBreaksBothEnds(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		n := New()
