@@ -42,6 +42,13 @@ func (s *source) startSentinel(t *testing.T) *redis.SentinelClient {
 // promote has Sentinel promote the replica. Sentinel disconnects the clients of each server whose role it changes. So
 // the replica isn't asked meanwhile, and Sentinel forgets the old master before it can demote it.
 func promote(t *testing.T, sentinel *redis.SentinelClient, replica *source) {
+	if !replica.has(t, "pexpiretime") {
+		// A fenced Redis 6.2 stays paused, so Sentinel's commands would wait for ever behind its next PUBLISH.
+		must(t, sentinel.Remove(t.Context(), "shop").Err())
+		do(t, replica.Client, "REPLICAOF NO ONE|CLIENT KILL TYPE normal")
+		replica.Client = connect(t, replica.address(), 0)
+		return
+	}
 	testkit.Await(t, "the failover", func() error { return sentinel.Failover(t.Context(), "shop").Err() })
 	testkit.Eventually(t, "the replica is promoted", func() bool {
 		master, err := sentinel.GetMasterAddrByName(t.Context(), "shop").Result()

@@ -30,6 +30,7 @@ func TestKills(t *testing.T) {
 	master := startSource(t, "--repl-diskless-sync", "yes")
 	replica := master.startReplica(t)
 	fill(t, master, 20_000)
+	replica.awaitReplicated(t, master) // with Redis 6.2, its lag would prolong the lives of its keys
 	w := newWorld(t, master.address(), 3, 3)
 	load := startWorkload(t, testkit.Seed(t), master)
 	load.runs(100)

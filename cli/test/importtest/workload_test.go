@@ -205,5 +205,5 @@ func fill(t *testing.T, s *source, items int) {
 		redis.call('xadd', 'large:stream', i .. '-1', 'f', text)
 	end return 1`, nil, items, 5<<20/items).Err())
 	do(t, s.Client, "XGROUP CREATE large:stream g 0|XREADGROUP GROUP g anna COUNT 700 STREAMS large:stream >|"+
-		"EXPIRE large:list 90000")
+		fmt.Sprint("EXPIREAT large:list ", time.Now().Unix()+90000))
 }
