@@ -91,18 +91,20 @@ func (d *drill) publish(options ...string) {
 }
 
 // removeFenced removes the changefeeds of an old primary, as their errors say. They would retain the log there.
-// It also accepts the gaps of their successors.
+// It may be the primary again, if a failback couldn't move the topics. removeFenced also accepts the successors' gaps.
 func (d *drill) removeFenced() {
 	if d.topic == "" {
 		return
 	}
 	d.acceptGaps()
-	for _, t := range topics {
-		where := " -c " + t.id + " --nodes " + d.standby.GRPC
-		query := d.run("zankv-cdc changefeed query"+where, 0, 1, 4)
-		replaced := query.code != 4 && !strings.Contains(query.String(), path.Base(d.topic))
-		if replaced || strings.Contains(query.String(), "has taken over") {
-			d.run("zankv-cdc changefeed remove" + where)
+	for _, c := range []*cluster{d.standby, d.primary} {
+		for _, t := range topics {
+			where := " -c " + t.id + " --nodes " + c.GRPC
+			query := d.run("zankv-cdc changefeed query"+where, 0, 1, 4)
+			replaced := query.code != 4 && !strings.Contains(query.String(), path.Base(d.topic))
+			if replaced || strings.Contains(query.String(), "has taken over") {
+				d.run("zankv-cdc changefeed remove" + where)
+			}
 		}
 	}
 }
