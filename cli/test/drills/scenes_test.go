@@ -120,6 +120,9 @@ func (d *drill) dieInSwitch(trap *trap) {
 	for _, c := range d.others(d.primary) {
 		d.await(time.Minute, func() error { return d.differences(c) })
 	}
+	if d.syncers[d.standby.ID] == nil && d.primary.Partitions > 1 {
+		pass(timesArrive) // the way back takes a full sync: see TestFullSyncAfterASuddenDeath
+	}
 	d.stopSending()
 	d.stop(d.primary)
 	d.promote()
