@@ -285,3 +285,23 @@ func TestSlowScriptIsAnswered(t *testing.T) {
 		}
 	})
 }
+
+// A lock that is taken after a slow script must not have the script's time, or it would be expired already.
+func TestWriteAfterASlowScriptHasItsOwnTime(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		var ahead atomic.Int64
+		c := newCluster(t, 1, func(o *Options) {
+			o.Clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+			o.ScriptHost = onPublish(func() { ahead.Add(int64(3 * time.Second)) })
+		})
+		slow, _ := newLane(eval("redis.call('publish', 'c', 'm') return redis.call('set', KEYS[1], 1)", "b"))
+		lock, done := newLane(request("set", "lock", "1", "ex", "2"))
+		c.inTurn(func(r *Replica) {
+			r.lead.runLane(slow)
+			r.lead.evaluateLanes([]*lane{lock})
+			r.proposer.takeBackOffer()
+		})
+		answered(t, "the lock", done)
+		expect(t, "TTL", c.leader().run(request("ttl", "lock")), ":2\r\n")
+	})
+}

@@ -35,7 +35,8 @@ type batch struct {
 	writers        []command.Writer // of those mutations whose client wants no word of them
 	touches        touchList        // of the requests that it answers
 	touchers       []command.Writer // like writers, for touches
-	opened         time.Time        // see withoutScripts
+	began          time.Time        // see closeOld
+	opened         time.Time        // began, by the clock of withoutScripts
 	role           *store.Role      // set if the batch switches the role: gets the new one
 	setBack        *store.SetBack   // set if the batch repairs the time
 	expired        [][]byte         // the keys that it removes, if it is a page of expired keys

@@ -72,7 +72,8 @@ func (eval *evaluator) openBatch() *batch {
 		return eval.proposer.open
 	}
 	b := eval.proposer.beginBatch(eval.Now())
-	b.opened = eval.withoutScripts(eval.opts.Clock())
+	b.began = eval.opts.Clock()
+	b.opened = eval.withoutScripts(b.began)
 	eval.ctx.Forget()
 	return b
 }
@@ -80,10 +81,10 @@ func (eval *evaluator) openBatch() *batch {
 // batchAge is how long commands may join a batch.
 const batchAge = 100 * time.Millisecond
 
-// closeOld closes the open batch if it has waited long for a slow log. Commands run at their batch's
+// closeOld closes the open batch if it has waited long for a slow log or script. Commands run at their batch's
 // time, so a TTL would otherwise begin that long before its command.
 func (eval *evaluator) closeOld() {
-	if b := eval.proposer.open; b != nil && eval.withoutScripts(eval.opts.Clock()).Sub(b.opened) > batchAge {
+	if b := eval.proposer.open; b != nil && eval.opts.Clock().Sub(b.began) > batchAge {
 		eval.proposer.closeBatch()
 	}
 }
