@@ -49,7 +49,6 @@ func TestApplications(t *testing.T) {
 		{"python/redis_lock.py", python, []string{"python3"}},
 		{"python/limits_rate.py", python, []string{"python3"}},
 		{"node/bullmq.js", node, []string{"node"}},
-		{"node/bullmq_drain.js", node, []string{"node"}},
 		{"node/socketio.js", node, []string{"node"}},
 		{"node/ratelimit.js", node, []string{"node"}},
 		{"java/RedissonObjects.java", "CLASSPATH=", java},
@@ -59,6 +58,9 @@ func TestApplications(t *testing.T) {
 	if processes.HasRubyAndPHP() {
 		applications = append(applications, application{"ruby/sidekiq_jobs.rb", "", []string{"ruby"}}, application{"php/laravel_cache.php", "", []string{"php"}})
 	}
+	// It runs first, because its script can hold the partition's writes for longer than other clients wait.
+	drain := application{"node/bullmq_drain.js", node, []string{"node"}}
+	t.Run(drain.program, func(t *testing.T) { drain.run(t, addr) })
 	for _, a := range applications {
 		t.Run(a.program, func(t *testing.T) {
 			t.Parallel()

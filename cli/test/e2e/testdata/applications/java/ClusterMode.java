@@ -1,8 +1,11 @@
+import java.net.InetSocketAddress;
 import java.net.URI;
 import java.util.List;
+import java.util.stream.Stream;
 import org.redisson.Redisson;
 import org.redisson.api.RLock;
 import org.redisson.api.RedissonClient;
+import org.redisson.api.redisnode.RedisNodes;
 import org.redisson.config.Config;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
 import org.springframework.context.annotation.Bean;
@@ -26,24 +29,42 @@ public class ClusterMode {
         }
     }
 
+    static RedissonClient connect(int updateMillis) {
+        Config config = new Config();
+        config.useClusterServers().addNodeAddress("redis://" + System.getenv("ADDRESS")).setScanInterval(updateMillis)
+            .setMasterConnectionMinimumIdleSize(2).setSlaveConnectionMinimumIdleSize(2);
+        return Redisson.create(config);
+    }
+
+    static List<InetSocketAddress> masters(RedissonClient client) {
+        return client.getRedisNodes(RedisNodes.CLUSTER).getMasters().stream().map(node -> node.getAddr()).toList();
+    }
+
+    // Redisson's update of its slots breaks running commands, and can drop one of several masters for good: see
+    // deployments/manual/applications.md. So it only updates them where it must, for a replica that became master.
     @SuppressWarnings("unchecked")
     public static void main(String[] args) throws Exception {
-        Config config = new Config();
-        // Redisson keeps its first map of slots here, and follows redirections. Its updates of the map break running
-        // commands, and can drop a master for good: see deployments/manual/applications.md.
-        config.useClusterServers().addNodeAddress("redis://" + System.getenv("ADDRESS"))
-            .setScanInterval(Integer.MAX_VALUE);
-        RedissonClient client = Redisson.create(config);
+        RedissonClient stale = connect(Integer.MAX_VALUE);
+        RedissonClient client = masters(stale).size() == 1 ? connect(500) : stale;
         try (var context = new AnnotationConfigApplicationContext(ClusterMode.class)) {
             for (int i = 0; i < 2; i++) {
-                round(client, context.getBean(SessionRepository.class));
+                round(client, stale, context.getBean(SessionRepository.class));
             }
         } finally {
-            client.shutdown();
+            Stream.of(client, stale).distinct().forEach(RedissonClient::shutdown);
         }
     }
 
-    static <S extends Session> void round(RedissonClient client, SessionRepository<S> sessions) throws Exception {
+    static void moveLeaders(RedissonClient client) throws Exception {
+        List<InetSocketAddress> before = masters(client);
+        URI.create(System.getenv("MOVE_LEADERS")).toURL().openStream().close();
+        while (before.size() == 1 && masters(client).containsAll(before)) {
+            Thread.sleep(50);
+        }
+    }
+
+    static <S extends Session> void round(RedissonClient client, RedissonClient stale, SessionRepository<S> sessions)
+        throws Exception {
         for (int i = 0; i < 100; i++) {
             client.getBucket("java:" + i).set(i);
         }
@@ -52,9 +73,9 @@ public class ClusterMode {
         S session = sessions.createSession();
         session.setAttribute("cart", "book");
         sessions.save(session);
-        URI.create(System.getenv("MOVE_LEADERS")).toURL().openStream().close();
+        moveLeaders(client);
         check(sessions.findById(session.getId()).getAttribute("cart"), "book");
-        check(client.getKeys().getKeysStream().filter(key -> key.startsWith("java:")).distinct().count(), 100L);
+        check(stale.getKeys().getKeysStream().filter(key -> key.startsWith("java:")).distinct().count(), 100L);
         lock.unlock();
         check(client.getKeys().deleteByPattern("java:*"), 100L);
     }

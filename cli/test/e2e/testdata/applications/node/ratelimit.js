@@ -23,7 +23,8 @@ async function main() {
   await bursty.consume('anna')
   await bursty.consume('anna')
   const wait = await bursty.consume('anna').then(() => assert.fail('a third request'), (reason) => reason)
-  await new Promise((resolve) => setTimeout(resolve, wait.msBeforeNext + 20))
+  // A write has the time of its batch, which may have begun 100 ms before it.
+  await new Promise((resolve) => setTimeout(resolve, wait.msBeforeNext + 120))
   await bursty.consume('anna')
   storeClient.disconnect()
 }
