@@ -3,7 +3,6 @@ package importtest
 import (
 	"fmt"
 	"net"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -13,24 +12,33 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 )
 
-// startShards starts a Redis Cluster: a master of the lower slots, one of the higher ones, and a replica of that.
-func startShards(t *testing.T) (low, high, replica *source) {
-	version, err := exec.CommandContext(t.Context(), *server, "--version").Output()
-	must(t, err)
-	var all []*source
-	for range 3 {
+// shardPorts returns two free ports that are 10000 apart, as Redis 6.2 needs them. The lower one lies below those of
+// freeport, and both lie below those of outgoing connections.
+func shardPorts(t *testing.T) (port, bus int) {
+	const apart, firstOfFreeport = 10000, 15000
+	for {
 		bus, err := freeport.Range(1)
 		must(t, err)
-		flags := []string{"--cluster-enabled", "yes", "--repl-backlog-size", "16kb", "--cluster-node-timeout", "60000"}
-		if !strings.Contains(string(version), "v=6.") { // that one adds 10000 to its port
-			flags = append(flags, "--cluster-port", fmt.Sprint(bus))
+		if port = bus - apart; port >= firstOfFreeport {
+			continue
 		}
-		s := startSource(t, flags...)
-		host, port, _ := net.SplitHostPort(s.address())
-		meet := "CLUSTER MEET " + host + " " + port
-		if !strings.Contains(string(version), "v=6.") {
-			meet += fmt.Sprint(" ", bus)
+		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err == nil {
+			must(t, l.Close())
+			return port, bus
 		}
+	}
+}
+
+// startShards starts a Redis Cluster: a master of the lower slots, one of the higher ones, and a replica of that.
+func startShards(t *testing.T) (low, high, replica *source) {
+	var all []*source
+	for range 3 {
+		port, bus := shardPorts(t)
+		s := startSource(t, "--port", fmt.Sprint(port),
+			"--cluster-enabled", "yes", "--repl-backlog-size", "16kb", "--cluster-node-timeout", "60000")
+		s.Port = port
+		s.Client = connect(t, s.address(), 0)
+		meet := fmt.Sprint("CLUSTER MEET 127.0.0.1 ", port, " ", bus)
 		for _, other := range all {
 			do(t, other.Client, meet)
 		}
