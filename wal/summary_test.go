@@ -6,6 +6,8 @@ import (
 	"os"
 	"sync/atomic"
 	"testing"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
 // countingFS counts the bytes that are read.
@@ -42,8 +44,20 @@ func longLog(t *testing.T, settled uint64) Options {
 		l.Group(quietGroup).Settle(i)
 		l.Group(busyGroup).Settle(min(i, settled))
 	}
-	mustClose(t, l)
+	closePrepared(t, l)
 	return o
+}
+
+// closePrepared closes the log when its next segment exists. Close doesn't wait for that file, and the next Open reads
+// it twice, so a count of reads would depend on the scheduler.
+func closePrepared(t *testing.T, l *Log) {
+	t.Helper()
+	testkit.Eventually(t, "the next segment is prepared", func() bool {
+		l.keeper.mu.Lock()
+		defer l.keeper.mu.Unlock()
+		return l.keeper.mu.next != nil
+	})
+	mustClose(t, l)
 }
 
 // segmentsRead opens the log and checks it. It returns how many segments' worth of bytes Open has read.
@@ -52,7 +66,7 @@ func segmentsRead(t *testing.T, o Options) int64 {
 	fs := &countingFS{FS: OS}
 	o.FS = fs
 	l := mustOpen(t, o)
-	defer mustClose(t, l)
+	defer closePrepared(t, l)
 	read := fs.read.Load() / o.SegmentBytes
 	must(t, compareGroup(l.Group(busyGroup), modelGroup{hs: hard(2, 1, longEntries), entries: ents(2, 1, longEntries+1, 60000)}))
 	return read
@@ -78,7 +92,7 @@ func TestOpenReadsSummaries(t *testing.T) {
 	if read := segmentsRead(t, o); read < 30 {
 		t.Errorf("Open read %d segments, although 30 have no valid summary", read)
 	}
-	if read := segmentsRead(t, o); read > usual+1 {
+	if read := segmentsRead(t, o); read > usual {
 		t.Errorf("Open read %d segments again: the summaries weren't rebuilt", read)
 	}
 }
