@@ -102,15 +102,20 @@ func (w *network) startCluster(nodes, partitions, replicas, off int, tune func(*
 	return c
 }
 
-// awaitFollowers returns when all replicas know their leaders. A majority elects a leader while the
-// other replicas may still be opening, and those hear of it only with its next heartbeat.
+// awaitFollowers returns when all replicas know their leaders, and have caught up with them. A majority elects a leader
+// while the other replicas may still be opening. Those get no entries until its next heartbeat.
 func (c *testCluster) awaitFollowers(partitions uint32) {
 	c.t.Helper()
-	testkit.Eventually(c.t, "all replicas know their leaders", func() bool {
+	testkit.Eventually(c.t, "all replicas have caught up with their leaders", func() bool {
 		c.settle()
-		for _, n := range c.nodes {
-			for number := range partitions {
-				if r := n.replica("default", number); r != nil && r.Progress().Term == 0 {
+		for number := range partitions {
+			applied := map[uint64]bool{}
+			for _, n := range c.nodes {
+				r := n.replica("default", number)
+				if r == nil {
+					continue
+				}
+				if applied[r.Applied()] = true; r.Progress().Term == 0 || len(applied) > 1 {
 					return false
 				}
 			}
