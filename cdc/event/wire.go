@@ -92,6 +92,7 @@ const (
 	tagClusters = 4<<3 | bytesType
 	tagMutation = 5<<3 | bytesType
 	tagOwn      = 6<<3 | bytesType
+	tagReceipts = 7<<3 | bytesType
 
 	tagNameNumber = 1<<3 | varintType
 	tagNameID     = 2<<3 | bytesType

@@ -120,7 +120,8 @@ func (s *subscription) copy(ctx context.Context, c *logScanner, want event.Posit
 				return err
 			}
 			if is {
-				if err := s.add(c, entries[i].Data); err != nil {
+				logged, _ := event.CutReceipts(entries[i].Data)
+				if err := s.add(c, logged); err != nil {
 					return err
 				}
 			}

@@ -1,4 +1,4 @@
-// The logged form of change events: the data of a raft entry, which the feed sends unchanged.
+// The logged form of change events: the data of a raft entry, which the feed sends without its receipts.
 //
 // An entry's data is one byte with the format (see wire.go), followed by one Event. Empty data is no event. If the first byte has an unknown
 // value, refuse the data by name, don't guess. Within a format the schema evolves by protobuf's rules. Fields are added, never
@@ -923,14 +923,14 @@ var File_event_proto protoreflect.FileDescriptor
 
 const file_event_proto_rawDesc = "" +
 	"\n" +
-	"\vevent.proto\x12\x0ezankv.event.v1\"\xe1\x01\n" +
+	"\vevent.proto\x12\x0ezankv.event.v1\"\xe7\x01\n" +
 	"\x05Event\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x10R\x04time\x12\x12\n" +
 	"\x04wall\x18\x02 \x01(\x03R\x04wall\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x127\n" +
 	"\bclusters\x18\x04 \x03(\v2\x1b.zankv.event.v1.ClusterNameR\bclusters\x126\n" +
 	"\tmutations\x18\x05 \x03(\v2\x18.zankv.event.v1.MutationR\tmutations\x12+\n" +
-	"\x03own\x18\x06 \x03(\v2\x19.zankv.event.v1.OwnChangeR\x03own\"5\n" +
+	"\x03own\x18\x06 \x03(\v2\x19.zankv.event.v1.OwnChangeR\x03ownJ\x04\b\a\x10\b\"5\n" +
 	"\vClusterName\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\"\xf9\t\n" +
