@@ -451,6 +451,8 @@ type Request struct {
 	AsOf int64
 	// Sender may be nil.
 	Sender Sender
+	// Ticket is set if another node has forwarded the request, and may recall it. All requests of a lane have the same.
+	Ticket *Ticket
 	Result
 }
 

@@ -84,7 +84,7 @@ func (ld *leader) serve(o offer) {
 	}
 	for e := q.Front(); e != nil; {
 		w, next := e.Value.(*wait), e.Next()
-		if !ld.proposer.landed(w.req) || !ld.passesFence(w.req) {
+		if !ld.proposer.landed(w.req) || !ld.passesFence(w.req) || ld.defersForwarded(w.lane) {
 			ld.deferWait(w)
 		} else if ld.evaluator.holds(o) {
 			ld.runWaiter(w, o)
@@ -100,6 +100,13 @@ func (ld *leader) serve(o offer) {
 		}
 		e = next
 	}
+}
+
+// defersForwarded reports whether a forwarded wait must leave its turn to runLane. That ends a void lane, and closes a
+// batch that has no room for further receipts.
+func (ld *leader) defersForwarded(l *lane) bool {
+	t, b := l.ticketed.ticket, ld.proposer.open
+	return t != nil && (ld.void(t) || b != nil && b.receipts.full())
 }
 
 // landed reports whether none of a request's keys is in flight in a batch other than the open one.
@@ -164,6 +171,7 @@ func (ld *leader) runWaiter(w *wait, o offer) {
 	}
 	if emitted > 0 {
 		ld.proposer.nextGroup++
+		w.lane.ticketed.log(w.req, b)
 	}
 	b.answers = append(b.answers, answer{lane: w.lane, req: w.req})
 	w.lane.last = b

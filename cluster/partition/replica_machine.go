@@ -18,7 +18,8 @@ func (r *Replica) TakeProposal() *multiraft.Proposal {
 	if b == nil {
 		return nil
 	}
-	b.proposal.Data = event.Append(make([]byte, 0, b.Bytes+mutationOverhead), &b.ev)
+	logged := event.Append(make([]byte, 0, b.logBytes()+mutationOverhead), &b.ev)
+	b.proposal.Data = event.AppendReceipts(logged, b.receipts.data)
 	return &b.proposal
 }
 

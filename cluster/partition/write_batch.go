@@ -25,6 +25,7 @@ type batch struct {
 	ev           event.Event
 	index        uint64 // of its entry, 0 while unknown
 	answers      []answer
+	receipts     receipts
 	// undo holds, for each mutation, the previous entry of its key in flights.keys.
 	undo    []flightKey
 	barrier bool
@@ -64,6 +65,9 @@ func appendWriters(dst []command.Writer, req *command.Request, writes []event.Mu
 
 // empty reports whether there is nothing to propose.
 func (b *batch) empty() bool { return len(b.ev.Mutations) == 0 && len(b.ev.Own) == 0 }
+
+// logBytes returns about the size of the batch's entry.
+func (b *batch) logBytes() int { return b.Bytes + len(b.receipts.data) }
 
 // arena holds copies of keys, values and elements. Its memory never moves, so map keys may point
 // into it.

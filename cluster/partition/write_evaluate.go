@@ -60,7 +60,9 @@ func (ld *leader) runLane(l *lane) {
 	ld.readFence()
 	for !l.failed && !l.blocked && l.next < len(l.reqs) {
 		req := l.reqs[l.next]
-		if l.ends == nil || !l.endUnrun(req) {
+		if ld.sendsBack(l, req) {
+			l.fail(ld.replies.leader)
+		} else if l.ends == nil || !l.endUnrun(req) {
 			if ld.admits(l, req) {
 				l.next++
 				ld.runRequest(l, req)
@@ -258,9 +260,15 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 		b.writers = appendWriters(b.writers, req, b.ev.Mutations[before:])
 	}
 	if ctx.More != nil || waits { // a command waits only when its changes are applied
+		if emitted+own > 0 {
+			l.ticketed.logBefore(req, b) // the command itself may begin again
+		}
 		ld.evaluator.watched.note(b.ev.Mutations[before:], b.ev.Wall)
 		ld.runAgain(l, req, ctx.More)
 		return
+	}
+	if emitted+own > 0 {
+		l.ticketed.log(req, b)
 	}
 	if emitted > 0 || dirty || l.last == b && l.open > 1 {
 		b.answers = append(b.answers, answer{lane: l, req: req})

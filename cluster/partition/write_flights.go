@@ -55,11 +55,15 @@ func (f *flights) keep(b *batch) {
 	}
 	clear(b.ev.Mutations)
 	clear(b.undo)
+	receipts := b.receipts.data
 	*b = batch{
 		Batch:   intake.Batch{Event: &b.ev},
 		ev:      event.Event{Mutations: b.ev.Mutations[:0]},
 		undo:    b.undo[:0],
 		answers: b.answers[:0],
+	}
+	if cap(receipts) <= arenaChunk {
+		b.receipts.data = receipts[:0]
 	}
 	f.free = append(f.free, b)
 }
@@ -85,7 +89,7 @@ func (f *flights) makeBarrier(b *batch) { b.barrier, f.barrier = true, true }
 // add counts a batch that nothing is added to any more.
 func (f *flights) add(b *batch) {
 	f.count++
-	f.bytes += b.Bytes
+	f.bytes += b.logBytes()
 }
 
 // assign notes the index that the raft loop has given a batch.
@@ -130,8 +134,8 @@ func (f *flights) remove(b *batch) (movedConsumer bool) {
 		}
 	}
 	f.count--
-	f.bytes -= b.Bytes
-	f.window.settled += b.Bytes
+	f.bytes -= b.logBytes()
+	f.window.settled += b.logBytes()
 	return movedConsumer
 }
 

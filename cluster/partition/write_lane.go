@@ -38,6 +38,7 @@ type lane struct {
 	reads *laneReads // nil until rows are loaded for it (preload_lane.go)
 	task  *task      // set if the lane's only request isn't a client's command
 
+	ticketed     ticketed
 	traced       traced
 	cursors      laneCursors
 	awaitsEvents bool // see errOldEvents

@@ -15,6 +15,7 @@ type leader struct {
 	replies   *replies
 	returning *returning
 	misses    missLoader
+	recalled  recalled
 
 	reading chan struct{}                 // holds a token while a collection is read ahead: one at a time
 	settle  func(*batch, command.Outcome) // Replica.settle, for the batch that holds the keys meanwhile

@@ -119,7 +119,7 @@ func (p *proposer) recycle(b *batch) {
 
 // closeFull closes the open batch if it is full or a barrier.
 func (p *proposer) closeFull(b *batch) {
-	if b.Bytes >= batchBytes || len(b.answers) >= batchRequests || b.barrier {
+	if b.Bytes >= batchBytes || len(b.answers) >= batchRequests || b.receipts.full() || b.barrier {
 		p.closeBatch()
 	}
 }

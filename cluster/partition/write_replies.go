@@ -79,6 +79,8 @@ func (rs *replies) resolveAnswers(b *batch, outcome command.Outcome) {
 		case command.Unknown:
 			a.req.Discard(outcome)
 			a.req.Reply.Error(unknownText)
+			// A recall may yet find that the request took effect. A later read of its lane would have missed that.
+			a.lane.failed = a.lane.failed || a.req.Ticket != nil
 		}
 		a.lane.resolve(a.req, outcome)
 	}
