@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"context"
 	"iter"
 
 	"github.com/zankv/zankv/cluster/auth/acl"
@@ -49,6 +50,8 @@ type Executor interface {
 	// usual way. It has no effect on a request that has been answered meanwhile or was never
 	// submitted here.
 	Unblock(req *command.Request, how command.UnblockHow)
+	// Recall ends forwarded lanes, and returns a verdict for each. It fails unless this replica leads.
+	Recall(ctx context.Context, q *command.Recall) ([]command.Verdict, error)
 	// Leading reports whether this replica believes that it leads. It is a hint for routing, not a
 	// promise.
 	Leading() bool

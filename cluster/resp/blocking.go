@@ -50,6 +50,7 @@ func blockTime(spec *command.Spec, args [][]byte) time.Duration {
 type wait struct {
 	c       *conn
 	k       *call
+	here    bool // the wait began at this node's replica
 	began   time.Time
 	attempt time.Time // when the last attempt began
 	total   time.Duration
@@ -92,11 +93,7 @@ func (c *conn) block(t *target, spec *command.Spec, args [][]byte) {
 		w.open = t.ns.Name
 	}
 	for again := t.ns.standIn == nil || w.leaveUnused(t); again; again = w.followGrowth(t) {
-		apart := t.spread == spreadMany || c.leadsElsewhere(t)
-		if !apart || !(&spreadWait{wait: w, t: *t}).run() {
-			c.round.send(k)
-			c.lanes.runBlocking(w)
-		}
+		w.run(t)
 	}
 	w.end()
 	if w.how == command.UnblockError && string(k.Reply.Buf) == unblocked {
@@ -108,10 +105,32 @@ func (c *conn) block(t *target, spec *command.Spec, args [][]byte) {
 	c.round.finish()
 }
 
-// leadsElsewhere reports whether a command is forwarded because another node leads its partition.
-func (c *conn) leadsElsewhere(t *target) bool {
-	exec := c.srv.backend.Executor(t.ns, t.partition)
-	return c.session.kind != ClusterPort && t.ns.Forward && (exec == nil || !exec.Leading())
+// run waits at the partitions of t. A command takes its item while it waits only as long as this node leads.
+func (w *wait) run(t *target) {
+	c := w.c
+	if t.spread != spreadMany && !w.leadsElsewhere() {
+		w.here = true
+		c.round.send(w.k)
+		c.lanes.runBlocking(w)
+		if w.here = false; w.k.Outcome != command.Elsewhere {
+			return
+		}
+		c.lanes.reset()
+	}
+	if !(&spreadWait{wait: w, t: *t}).run() {
+		c.round.send(w.k)
+		c.lanes.runBlocking(w)
+	}
+}
+
+// moved reports whether the wait began at this node's replica, and has to go on at another node. Forwarded as it is, it
+// could take an item hours later, and a recall would have to read the log of all that time.
+func (w *wait) moved() bool { return w.here && w.leadsElsewhere() }
+
+// leadsElsewhere reports whether the command is forwarded because another node leads its partition.
+func (w *wait) leadsElsewhere() bool {
+	exec := w.c.srv.backend.Executor(w.k.ns, w.k.partition)
+	return w.c.session.kind != ClusterPort && w.k.ns.Forward && (exec == nil || !exec.Leading())
 }
 
 // prepareAttempt prepares another attempt with the remaining time as its timeout. The minimum is a

@@ -253,7 +253,7 @@ func TestManyBlockedDoNotStopOthers(t *testing.T) {
 			if err := v.waitForRoom(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			v.run(wire)
+			v.run(0, wire)
 		}
 		testkit.Eventually(t, "all wait", func() bool { return part.waiting() == 100 })
 		v.cancelAll()

@@ -155,6 +155,11 @@ func (r *fakeReplica) Prefetch(_ *store.Prefetcher, key []byte) {
 	}
 }
 
+// Recall decides nothing, because the replica has no log.
+func (r *fakeReplica) Recall(_ context.Context, q *command.Recall) ([]command.Verdict, error) {
+	return slices.Repeat([]command.Verdict{{Kind: command.LogTooShort}}, len(q.Lanes)), nil
+}
+
 func (r *fakeReplica) LacksQuorum() bool { return false }
 
 func (r *fakeReplica) Leading() bool { return r.p.leader.Load() == r.node }

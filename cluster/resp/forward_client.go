@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"strconv"
@@ -26,14 +27,14 @@ import (
 )
 
 const (
-	maxFrame      = limits.Message // the largest gRPC message
-	frameTarget   = 1 << 20        // bytes after which a frame takes no further lane
-	maxNodeQueue  = 64 << 20       // bytes that may be queued for one stream
-	largeLane     = 64 << 10       // lanes of this size have a stream of their own
-	laneOverhead  = 64
-	lostWriteText = unknownOutcome + ": the answer of the partition's leader was lost"
-	// formerLeader is how long a write waits for the answer of a leader that has been replaced. A
-	// leader that handed the partition over answers within this time; one that hangs doesn't.
+	maxFrame     = limits.Message // the largest gRPC message
+	frameTarget  = 1 << 20        // bytes after which a frame takes no further lane
+	maxNodeQueue = 64 << 20       // bytes that may be queued for one stream
+	largeLane    = 64 << 10       // lanes of this size have a stream of their own
+	laneOverhead = 64
+	// formerLeader is how long a write waits for the answer of a leader that has been replaced, before it is
+	// recalled. A leader that handed the partition over answers within this time, and its answer has more than
+	// the receipts: a script's messages, and replies of any size.
 	formerLeader = 400 * time.Millisecond
 )
 
@@ -51,6 +52,11 @@ type forwarder struct {
 	ctx   context.Context
 	end   context.CancelFunc
 	group sync.WaitGroup
+
+	// sender and a lane's id name the lane in the leader's log, so no other process may have this sender.
+	sender   uint64
+	lastID   atomic.Uint64
+	recaller recaller
 
 	mu struct {
 		sync.Mutex
@@ -76,6 +82,8 @@ type nodeStream struct {
 	down atomic.Bool   // the stream broke and nothing was answered since
 	// sending: a frame is being sent. Lanes that are overdue meanwhile had too much before them.
 	sending atomic.Bool
+	// ticketless: the node has answered on this stream like a release that knows no tickets.
+	ticketless atomic.Bool
 
 	mu struct {
 		sync.Mutex
@@ -83,39 +91,23 @@ type nodeStream struct {
 		bytes   int       // size of the queue
 		cancels []*forwardpb.Cancel
 		flights map[uint64]*flight
-		lastID  uint64
+		points  leaderPoints
 	}
 
 	misled bool // the address has led to another process; run owns it
 }
 
-// flight is a forwarded lane that isn't answered. The goroutine that removes it from flights, under
-// the peer's lock, must end it.
-type flight struct {
-	lane  *lane
-	done  func()
-	wire  *forwardpb.Lane
-	size  int  // bytes of wire
-	sent  bool // the other node may have received it
-	since time.Time
-	// until is the time at which the answer is overdue. It is zero for a command that waits without
-	// a timeout.
-	until   time.Time
-	told    bool // the other node was asked to end its wait
-	outrun  bool // another node leads the partition
-	carrier *nodeStream
-}
-
 func newForwarder(s *Server) *forwarder {
-	f := &forwarder{srv: s}
+	f := &forwarder{srv: s, sender: rand.Uint64()}
+	f.recaller.f, f.recaller.mu.waiting = f, make(map[recallKey][]*flight)
 	f.ctx, f.end = context.WithCancel(context.Background())
 	f.mu.peers, f.mu.askers = make(map[streamKey]*nodeStream), make(map[uint64]*asker)
 	return f
 }
 
 // send forwards a lane. done is called once when each of its requests has an outcome, usually from
-// another goroutine. The outcome is Elsewhere for requests that certainly weren't run and for reads
-// whose answer was lost, and Unknown for writes whose answer was lost.
+// another goroutine. The outcome is Elsewhere for requests that took no effect, and Unknown for
+// writes that the leader's log can't decide.
 func (f *forwarder) send(to Node, l *lane, done func()) {
 	fl := newFlight(f.srv, l, done)
 	p, err := f.streamTo(to, fl.size >= largeLane)
@@ -133,44 +125,6 @@ func (f *forwarder) send(to Node, l *lane, done func()) {
 		}
 		done()
 	}
-}
-
-func newFlight(s *Server, l *lane, done func()) *flight {
-	fl := &flight{lane: l, done: done, wire: encodeLane(l), since: s.now()}
-	fl.wire.User = s.laneUsers.of(l)
-	fl.size = len(fl.wire.Commands) + len(fl.wire.User) + laneOverhead
-	for _, t := range fl.wire.Transactions {
-		fl.size += len(t.Commands) + laneOverhead
-		for _, w := range t.Watched {
-			fl.size += len(w.Key) + len(w.Token) + laneOverhead
-		}
-	}
-	fl.until = fl.since.Add(l.patience(s.opt.ForwardTimeout))
-	if k := l.calls[0]; k.blocks() {
-		fl.until = time.Time{}
-		if d := blockTime(k.Spec, k.Args); d > 0 {
-			fl.until = fl.since.Add(d + s.opt.ForwardTimeout)
-		}
-	}
-	return fl
-}
-
-// unblock asks the other node to end a flight's wait. The flight still ends with its answer, or
-// when that is overdue.
-func (fl *flight) unblock(how command.UnblockHow) {
-	p := fl.carrier
-	if p == nil { // it was never queued, and has ended
-		return
-	}
-	p.mu.Lock()
-	if p.mu.flights[fl.wire.Id] == fl {
-		if fl.until.IsZero() || !fl.told {
-			fl.until, fl.told = p.f.srv.now().Add(p.f.srv.opt.ForwardTimeout), true
-		}
-		p.mu.cancels = append(p.mu.cancels, &forwardpb.Cancel{Id: fl.wire.Id, How: uint32(how)})
-	}
-	p.mu.Unlock()
-	p.poke()
 }
 
 func (p *nodeStream) poke() { wakeup.Send(p.kick) }
@@ -192,7 +146,7 @@ func (f *forwarder) streamTo(to Node, large bool) (*nodeStream, error) {
 		return nil, err
 	}
 	p := &nodeStream{f: f, node: to, addr: addr, conn: conn, kick: make(chan struct{}, 1)}
-	p.mu.flights = make(map[uint64]*flight)
+	p.mu.flights, p.mu.points = make(map[uint64]*flight), make(leaderPoints)
 	f.mu.peers[key] = p
 	f.group.Go(p.run)
 	return p, nil
@@ -213,18 +167,28 @@ func (f *forwarder) dialOptions() []grpc.DialOption {
 
 func (p *nodeStream) enqueue(fl *flight) error {
 	fl.carrier = p
+	l := fl.lane
+	ticketed := l.writes() && !p.ticketless.Load()
+	var here command.ReadPoint
+	if ticketed && l.replica != nil {
+		here = l.replica.Progress()
+	}
 	p.mu.Lock()
 	if p.mu.bytes+fl.size > maxNodeQueue && p.mu.bytes > 0 {
 		p.mu.Unlock()
 		return errQueueFull
 	}
-	p.mu.lastID++
-	fl.wire.Id = p.mu.lastID
+	fl.wire.Id = p.f.lastID.Add(1) // under the lock, so that the ids grow along the stream
+	if ticketed {
+		addTicket(fl.wire, p.mu.points.newest(l, here))
+	}
 	p.mu.flights[fl.wire.Id] = fl
 	p.mu.queue = append(p.mu.queue, fl)
 	p.mu.bytes += fl.size
 	// Count it before it is sent, so that a client that has its reply finds it counted.
-	p.f.srv.stats.forwarded.Add(uint64(len(fl.lane.calls)))
+	if !isProbe(fl.wire) {
+		p.f.srv.stats.forwarded.Add(uint64(len(l.calls)))
+	}
 	p.mu.Unlock()
 	p.poke()
 	return nil
@@ -305,7 +269,7 @@ func (p *nodeStream) nextFrame() *forwardpb.Request {
 	if len(p.mu.queue) == 0 && len(p.mu.cancels) == 0 {
 		return nil
 	}
-	frame, size, n := &forwardpb.Request{}, 0, 0
+	frame, size, n := &forwardpb.Request{Sender: p.f.sender}, 0, 0
 	for _, fl := range p.mu.queue {
 		if size > frameTarget {
 			break
@@ -335,24 +299,31 @@ func (p *nodeStream) receive(stream grpc.BidiStreamingClient[forwardpb.Request, 
 			return err
 		}
 		p.down.Store(false)
+		p.ticketless.Store(!resp.Tickets) // before a refused lane is sent again
+		now := p.f.srv.now()
 		for _, a := range resp.Answers {
-			if fl := p.removeFlight(a.Id); fl != nil {
-				fl.answer(a)
+			if fl := p.removeFlight(a, now); fl != nil {
+				fl.answer(p.f.srv, a)
 			}
 		}
 	}
 }
 
-func (p *nodeStream) removeFlight(id uint64) *flight {
+// removeFlight removes and returns the flight that an answer is for, or nil if that has ended.
+func (p *nodeStream) removeFlight(a *forwardpb.Answer, now time.Time) *flight {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	fl := p.mu.flights[id]
-	delete(p.mu.flights, id)
+	fl := p.mu.flights[a.Id]
+	if fl != nil {
+		delete(p.mu.flights, a.Id)
+		p.mu.points.note(fl.lane, a, now)
+	}
 	return fl
 }
 
 // fail ends all flights after the stream has ended. unrun says that the other node ran none of them.
 func (p *nodeStream) fail(unrun bool) {
+	p.ticketless.Store(false) // the node may come back upgraded
 	p.mu.Lock()
 	flights := p.mu.flights
 	p.mu.flights = make(map[uint64]*flight)
@@ -387,6 +358,7 @@ func (f *forwarder) expire(now time.Time) {
 func (p *nodeStream) overdue(now, waiting time.Time) (late []*flight) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.mu.points.forgetOld(now)
 	for id, fl := range p.mu.flights {
 		if !fl.outrun && p.replaced(fl.lane.ns, fl.lane.partition) {
 			fl.outrun = true
@@ -394,8 +366,7 @@ func (p *nodeStream) overdue(now, waiting time.Time) (late []*flight) {
 				fl.until = limit
 			}
 		}
-		harmless := !fl.sent || !fl.lane.writes()
-		if !fl.until.IsZero() && fl.until.Before(now) || !fl.sent && fl.since.Before(waiting) || fl.outrun && harmless {
+		if !fl.until.IsZero() && fl.until.Before(now) || !fl.sent && fl.since.Before(waiting) || fl.outrun && fl.harmless() {
 			delete(p.mu.flights, id)
 			late = append(late, fl)
 		}
@@ -408,82 +379,6 @@ func (p *nodeStream) replaced(ns *Namespace, partition int) bool {
 	leader, known := p.f.srv.backend.Leader(ns, partition)
 	return known && (leader.Host != p.node.Host || leader.GRPCPort != p.node.GRPCPort) ||
 		p.f.srv.contact.stillLost(ns, partition)
-}
-
-// lose ends a flight whose answer will not come. A write that may have been sent gets the outcome
-// Unknown, every other request Elsewhere.
-func (fl *flight) lose(s *Server) {
-	for _, k := range fl.lane.calls {
-		if !fl.sent || !k.isWrite() {
-			k.Outcome = command.Elsewhere
-			continue
-		}
-		s.stats.forwardLost.Add(1)
-		k.Reply.Buf = k.Reply.Buf[:0]
-		k.Reply.Error(lostWriteText)
-		k.Outcome = command.Unknown
-	}
-	fl.done()
-}
-
-// answer ends a flight with the other node's outcomes and replies.
-func (fl *flight) answer(a *forwardpb.Answer) {
-	calls, replies := fl.lane.calls, a.Replies
-	whole := len(a.Outcomes) == len(calls) && len(a.Lengths) == len(calls)
-	fl.lane.remote = a.Refusal == forwardpb.Refusal_REFUSAL_NONE
-	fl.lane.shown = command.ReadPoint{Term: a.Term, Index: a.Index, History: a.History}
-	for i, k := range calls {
-		k.Outcome = command.Elsewhere
-		switch {
-		case a.Refusal == forwardpb.Refusal_REFUSAL_MALFORMED && k.Peek:
-			k.Reply.Buf, k.Outcome = append(k.Reply.Buf[:0], noPeek...), command.Answered
-		case a.Refusal == forwardpb.Refusal_REFUSAL_MALFORMED && k.Spec.Name == command.DelPrefix.Name:
-			k.Reply.Buf, k.Outcome = append(k.Reply.Buf[:0], "-"+noRanges+"\r\n"...), command.Answered
-		case a.Refusal != forwardpb.Refusal_REFUSAL_NONE:
-		case !whole || int(a.Lengths[i]) > len(replies):
-			k.Outcome = command.Unknown // settle adds the error text
-		default:
-			k.Outcome = command.Outcome(a.Outcomes[i])
-			if a.Outcomes[i] == outcomeLarge {
-				k.Outcome, k.isLarge = command.Answered, true
-			}
-			k.receive(replies[:a.Lengths[i]:a.Lengths[i]])
-			replies = replies[a.Lengths[i]:]
-		}
-	}
-	for _, t := range a.Traces {
-		if int(t.Command) < len(calls) {
-			calls[t.Command].Trace = decodeTrace(t)
-		}
-	}
-	for _, i := range a.Unstored {
-		if int(i) < len(calls) {
-			calls[i].Unstored = true
-		}
-	}
-	for _, p := range a.Published {
-		if int(p.Command) < len(calls) {
-			k := calls[p.Command]
-			k.Published = append(k.Published, command.Publication{Sharded: p.Sharded, Channel: p.Channel, Message: p.Message})
-		}
-	}
-	fl.done()
-}
-
-// receive gives a call its reply from another node. It keeps a long one without a copy. If the account can't pay
-// for that, a read is refused. A write has taken effect, so round.finish looks for other memory.
-func (k *call) receive(reply []byte) {
-	if len(reply) <= keepArgs {
-		k.Reply.Buf = append(k.Reply.Buf[:0], reply...)
-		return
-	}
-	switch err := k.Reply.Adopt(reply); {
-	case err == nil:
-	case k.isWrite():
-		k.Reply.Buf = reply
-	default:
-		k.Reply.Error(err.Error())
-	}
 }
 
 // close ends all streams. No lane may be in flight.

@@ -182,7 +182,7 @@ func (v *servedStream) receive(ctx context.Context, stream grpc.BidiStreamingSer
 				return err
 			}
 			libraries.restore(l)
-			v.run(l)
+			v.run(req.Sender, l)
 		}
 		for _, c := range req.Cancels {
 			v.cancel(c)
@@ -236,7 +236,7 @@ func (v *servedStream) send(ctx context.Context, stream grpc.BidiStreamingServer
 		}
 		for answers := v.takeAnswers(); len(answers) > 0; {
 			n, size, slots := 0, 0, 0
-			var frame forwardpb.Response
+			frame := forwardpb.Response{Tickets: true}
 			for n < len(answers) && size < frameTarget {
 				size += len(answers[n].Replies) + laneOverhead
 				if answers[n].slot {
@@ -293,13 +293,13 @@ func (s *Server) find(namespace string, partition, partitions uint32) (Executor,
 }
 
 // run answers a lane of reads immediately if this replica may. It submits everything else.
-func (v *servedStream) run(l *forwardpb.Lane) {
+func (v *servedStream) run(sender uint64, l *forwardpb.Lane) {
 	if !v.hold() {
 		v.answer(&forwardpb.Answer{Id: l.Id, Refusal: forwardpb.Refusal_REFUSAL_CLOSING})
 		return
 	}
 	defer v.held.Done()
-	exec, refusal := v.srv.find(l.Namespace, l.Partition, l.Partitions)
+	exec, refusal := v.srv.find(l.Namespace, l.Partition, partitionsOf(l))
 	if exec == nil {
 		v.answer(&forwardpb.Answer{Id: l.Id, Refusal: refusal})
 		return
@@ -308,15 +308,22 @@ func (v *servedStream) run(l *forwardpb.Lane) {
 		v.answer(&forwardpb.Answer{Id: l.Id, Refusal: forwardpb.Refusal_REFUSAL_NAMESPACE})
 		return
 	}
+	if isProbe(l) {
+		p := exec.Progress()
+		v.answer(&forwardpb.Answer{
+			Id: l.Id, Refusal: forwardpb.Refusal_REFUSAL_PROBE, Term: p.Term, Index: p.Index, History: p.History,
+		})
+		return
+	}
 	reqs := v.srv.decode(l)
 	if len(reqs) == 0 {
 		v.answer(&forwardpb.Answer{Id: l.Id, Refusal: forwardpb.Refusal_REFUSAL_MALFORMED})
 		return
 	}
 	v.srv.stats.served.Add(uint64(len(reqs)))
-	account := v.srv.newAccount()
+	account, ticket := v.srv.newAccount(), ticketOf(sender, l, reqs)
 	for _, req := range reqs {
-		req.Reply.Account = account
+		req.Reply.Account, req.Ticket = account, ticket
 	}
 	if len(reqs) == 1 && reqs[0].Spec.Flags&command.Blocking != 0 {
 		v.runBlocking(l.Id, exec, reqs)

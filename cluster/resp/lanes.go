@@ -15,6 +15,7 @@ type lane struct {
 	reqs      []*command.Request // the same calls, for the executor
 	local     bool               // the last attempt went to this node's replica, exec
 	exec      Executor           // this node's replica, if it was to answer the last attempt
+	replica   Executor           // this node's replica, if the last attempt was forwarded past it
 	flight    *flight            // the last attempt, if it is a forwarded command that blocks
 	jammed    bool               // the last attempt failed because too much was to be sent to the leader's node
 	settled   bool
@@ -22,7 +23,12 @@ type lane struct {
 	atLeader  bool              // only the leader may answer
 	remote    bool              // another node has answered the last attempt
 	shown     command.ReadPoint // that node's progress after its answer
+	advanced  bool              // a leader has answered a part of the last attempt, or decided it
+	recalls   int               // attempts that a recall has decided
 }
+
+// maxRecalls bounds how often a lane gets a new RetryFor after a recall. A lane that breaks every stream must end.
+const maxRecalls = 8
 
 type laneKey struct {
 	ns        *Namespace
@@ -130,6 +136,7 @@ func (ls *lanes) run() {
 		}
 		started := ls.attempt()
 		preloadConfirmed(ls.all[:ls.open])
+		advanced := false
 		for _, l := range ls.all[:ls.open] {
 			if l.point.Term != 0 {
 				ls.readHere(l)
@@ -139,13 +146,17 @@ func (ls *lanes) run() {
 			}
 			l.remote = false
 			l.settled = l.settled || ls.settle(l)
+			advanced, l.advanced = advanced || l.advanced, false
 		}
 		l := ls.unsettled()
 		if l == nil {
 			return
 		}
-		if ls.wait != nil && ls.wait.reachedLeader(ls.srv.now()) {
-			again = retries{srv: ls.srv, backoff: leaderBackoff}
+		if ls.wait != nil && ls.wait.moved() {
+			return
+		}
+		if advanced || ls.wait != nil && ls.wait.reachedLeader(ls.srv.now()) {
+			again = retries{srv: ls.srv, backoff: leaderBackoff, hurried: ls.hurried}
 		}
 		if ls.wait != nil && ls.wait.over() || !again.next(l, started) {
 			ls.giveUp()
@@ -223,7 +234,7 @@ func (ls *lanes) start(l *lane) bool {
 		exec.Submit(l.reqs, ls.done)
 		return true
 	case away && ls.forwards(l) && !ls.srv.contact.stillLost(l.ns, l.partition):
-		l.local = false
+		l.local, l.replica = false, exec
 		ls.pending.Add(1)
 		if exec != nil {
 			exec.ExpectReads()
@@ -287,6 +298,7 @@ func (ls *lanes) settle(l *lane) bool {
 			k.Reply.Error(unknownOutcome)
 		}
 	}
+	l.advanced = l.advanced || 0 < len(left) && len(left) < len(l.calls)
 	l.calls = left
 	if len(left) > 0 && l.local && ls.sendsBack(l) {
 		refuse(l, func(k *call) string { return notHere(k, true) })

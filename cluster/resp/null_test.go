@@ -1,6 +1,8 @@
 package resp
 
 import (
+	"context"
+	"errors"
 	"iter"
 	"net"
 	"slices"
@@ -28,6 +30,10 @@ func (b nullBackend) Info(*Namespace, string) []InfoField { return nil }
 type nullExecutor struct{}
 
 func (*nullExecutor) Unblock(*command.Request, command.UnblockHow) {}
+
+func (*nullExecutor) Recall(context.Context, *command.Recall) ([]command.Verdict, error) {
+	return nil, errors.ErrUnsupported
+}
 
 func (*nullExecutor) ExpectReads() {}
 

@@ -38,7 +38,7 @@ func (c *client) ended() {
 }
 
 // TestHungLeader checks that commands forwarded to a leader that hangs end when another leader is
-// known: reads go there, and a write, which may have happened, isn't sent again.
+// known: reads go there, and a write that the log doesn't decide isn't sent again.
 func TestHungLeader(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		ns := oneNamespace(1)
@@ -55,7 +55,7 @@ func TestHungLeader(t *testing.T) {
 		part.leader.Store(3)
 		cl.nodes[0].srv.LeaderChanged(ns.Name, 0)
 		testkit.Within(t, 2*time.Second, "the write", func() {
-			if got := writer.reply(); got != "-"+lostWriteText+"\r\n" {
+			if got := writer.reply(); got != "-"+shortLogText+"\r\n" {
 				t.Errorf("write: %q", got)
 			}
 		})

@@ -12,6 +12,7 @@ type stats struct {
 	commands, netIn, netOut                                  atomic.Uint64
 	blocked, subscribers                                     atomic.Int64
 	forwarded, forwardLost, served, confirmed                atomic.Uint64
+	forwardRan, forwardUnrun, forwardUndecided               atomic.Uint64
 
 	specs  map[*command.Spec]*specStats // the map's keys never change
 	errors errorStats
@@ -68,7 +69,7 @@ func (s *stats) add(c *connCounts) {
 func (s *stats) reset() {
 	for _, n := range [...]*atomic.Uint64{
 		&s.accepted, &s.rejected, &s.idle, &s.stuck, &s.dropped, &s.protocolErrors, &s.commands, &s.netIn, &s.netOut,
-		&s.forwarded, &s.forwardLost, &s.served, &s.confirmed,
+		&s.forwarded, &s.forwardLost, &s.served, &s.confirmed, &s.forwardRan, &s.forwardUnrun, &s.forwardUndecided,
 	} {
 		n.Store(0)
 	}
@@ -96,6 +97,8 @@ type Stats struct {
 	ForwardLost    uint64 // forwarded requests whose answer was lost
 	Served         uint64 // requests answered for other nodes
 	Confirmed      uint64 // reads answered here after the leader had confirmed the replica's state
+	// Forwarded writes that were in doubt: the log had their receipt, showed that they hadn't run, or didn't decide.
+	ForwardRan, ForwardUnrun, ForwardUndecided uint64
 	// Calls counts calls by command; a subcommand's name is like "client|list". Commands that were
 	// never called are left out.
 	Calls map[string]uint64
@@ -112,6 +115,8 @@ func (s *Server) Stats() Stats {
 		Commands: s.stats.commands.Load(), NetInBytes: s.stats.netIn.Load(), NetOutBytes: s.stats.netOut.Load(),
 		BufferBytes: s.budget.used.Load(), Forwarded: s.stats.forwarded.Load(), ForwardLost: s.stats.forwardLost.Load(),
 		Served: s.stats.served.Load(), Confirmed: s.stats.confirmed.Load(), Calls: make(map[string]uint64),
+		ForwardRan: s.stats.forwardRan.Load(), ForwardUnrun: s.stats.forwardUnrun.Load(),
+		ForwardUndecided: s.stats.forwardUndecided.Load(),
 	}
 	for spec, of := range s.stats.specs {
 		if n := of.calls.Load(); n > 0 {

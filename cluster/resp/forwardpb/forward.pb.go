@@ -36,6 +36,8 @@ const (
 	Refusal_REFUSAL_MALFORMED Refusal = 3
 	// The node is closing.
 	Refusal_REFUSAL_CLOSING Refusal = 4
+	// The lane is a probe. The answer has the term, index and history for its ticket.
+	Refusal_REFUSAL_PROBE Refusal = 5
 )
 
 // Enum value maps for Refusal.
@@ -46,6 +48,7 @@ var (
 		2: "REFUSAL_NAMESPACE",
 		3: "REFUSAL_MALFORMED",
 		4: "REFUSAL_CLOSING",
+		5: "REFUSAL_PROBE",
 	}
 	Refusal_value = map[string]int32{
 		"REFUSAL_NONE":      0,
@@ -53,6 +56,7 @@ var (
 		"REFUSAL_NAMESPACE": 2,
 		"REFUSAL_MALFORMED": 3,
 		"REFUSAL_CLOSING":   4,
+		"REFUSAL_PROBE":     5,
 	}
 )
 
@@ -83,6 +87,249 @@ func (Refusal) EnumDescriptor() ([]byte, []int) {
 	return file_forward_proto_rawDescGZIP(), []int{0}
 }
 
+// RecallRequest has the fields that the lanes were sent with.
+type RecallRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Partition     uint32                 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	Partitions    uint32                 `protobuf:"varint,3,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	Sender        uint64                 `protobuf:"fixed64,4,opt,name=sender,proto3" json:"sender,omitempty"`
+	Term          uint64                 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
+	History       uint64                 `protobuf:"fixed64,6,opt,name=history,proto3" json:"history,omitempty"`
+	Lanes         []*Recalled            `protobuf:"bytes,7,rep,name=lanes,proto3" json:"lanes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecallRequest) Reset() {
+	*x = RecallRequest{}
+	mi := &file_forward_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecallRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecallRequest) ProtoMessage() {}
+
+func (x *RecallRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_forward_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecallRequest.ProtoReflect.Descriptor instead.
+func (*RecallRequest) Descriptor() ([]byte, []int) {
+	return file_forward_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *RecallRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *RecallRequest) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *RecallRequest) GetPartitions() uint32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return 0
+}
+
+func (x *RecallRequest) GetSender() uint64 {
+	if x != nil {
+		return x.Sender
+	}
+	return 0
+}
+
+func (x *RecallRequest) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *RecallRequest) GetHistory() uint64 {
+	if x != nil {
+		return x.History
+	}
+	return 0
+}
+
+func (x *RecallRequest) GetLanes() []*Recalled {
+	if x != nil {
+		return x.Lanes
+	}
+	return nil
+}
+
+type Recalled struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	After         uint64                 `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Recalled) Reset() {
+	*x = Recalled{}
+	mi := &file_forward_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Recalled) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Recalled) ProtoMessage() {}
+
+func (x *Recalled) ProtoReflect() protoreflect.Message {
+	mi := &file_forward_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Recalled.ProtoReflect.Descriptor instead.
+func (*Recalled) Descriptor() ([]byte, []int) {
+	return file_forward_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Recalled) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Recalled) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+// Verdicts has a verdict for each recalled lane, in the same order.
+type Verdicts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Verdicts      []*Verdict             `protobuf:"bytes,1,rep,name=verdicts,proto3" json:"verdicts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Verdicts) Reset() {
+	*x = Verdicts{}
+	mi := &file_forward_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Verdicts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Verdicts) ProtoMessage() {}
+
+func (x *Verdicts) ProtoReflect() protoreflect.Message {
+	mi := &file_forward_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Verdicts.ProtoReflect.Descriptor instead.
+func (*Verdicts) Descriptor() ([]byte, []int) {
+	return file_forward_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Verdicts) GetVerdicts() []*Verdict {
+	if x != nil {
+		return x.Verdicts
+	}
+	return nil
+}
+
+// Verdict is a command.Verdict.
+type Verdict struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Replies       [][]byte               `protobuf:"bytes,2,rep,name=replies,proto3" json:"replies,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Verdict) Reset() {
+	*x = Verdict{}
+	mi := &file_forward_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Verdict) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Verdict) ProtoMessage() {}
+
+func (x *Verdict) ProtoReflect() protoreflect.Message {
+	mi := &file_forward_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
+func (*Verdict) Descriptor() ([]byte, []int) {
+	return file_forward_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Verdict) GetKind() uint32 {
+	if x != nil {
+		return x.Kind
+	}
+	return 0
+}
+
+func (x *Verdict) GetReplies() [][]byte {
+	if x != nil {
+		return x.Replies
+	}
+	return nil
+}
+
 type StatusRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -102,7 +349,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_forward_proto_msgTypes[0]
+	mi := &file_forward_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -114,7 +361,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[0]
+	mi := &file_forward_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -127,7 +374,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{0}
+	return file_forward_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *StatusRequest) GetNamespace() string {
@@ -193,7 +440,7 @@ type Statuses struct {
 
 func (x *Statuses) Reset() {
 	*x = Statuses{}
-	mi := &file_forward_proto_msgTypes[1]
+	mi := &file_forward_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -205,7 +452,7 @@ func (x *Statuses) String() string {
 func (*Statuses) ProtoMessage() {}
 
 func (x *Statuses) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[1]
+	mi := &file_forward_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -218,7 +465,7 @@ func (x *Statuses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Statuses.ProtoReflect.Descriptor instead.
 func (*Statuses) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{1}
+	return file_forward_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Statuses) GetReplicas() map[uint32]*ReplicaStatus {
@@ -254,7 +501,7 @@ type Cursor struct {
 
 func (x *Cursor) Reset() {
 	*x = Cursor{}
-	mi := &file_forward_proto_msgTypes[2]
+	mi := &file_forward_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -266,7 +513,7 @@ func (x *Cursor) String() string {
 func (*Cursor) ProtoMessage() {}
 
 func (x *Cursor) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[2]
+	mi := &file_forward_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -279,7 +526,7 @@ func (x *Cursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cursor.ProtoReflect.Descriptor instead.
 func (*Cursor) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{2}
+	return file_forward_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Cursor) GetPartition() uint32 {
@@ -321,7 +568,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_forward_proto_msgTypes[3]
+	mi := &file_forward_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -333,7 +580,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[3]
+	mi := &file_forward_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -346,7 +593,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{3}
+	return file_forward_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ReplicaStatus) GetLeads() bool {
@@ -409,7 +656,7 @@ type Question struct {
 
 func (x *Question) Reset() {
 	*x = Question{}
-	mi := &file_forward_proto_msgTypes[4]
+	mi := &file_forward_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -421,7 +668,7 @@ func (x *Question) String() string {
 func (*Question) ProtoMessage() {}
 
 func (x *Question) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[4]
+	mi := &file_forward_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -434,7 +681,7 @@ func (x *Question) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Question.ProtoReflect.Descriptor instead.
 func (*Question) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{4}
+	return file_forward_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Question) GetPlaces() []*Place {
@@ -456,7 +703,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_forward_proto_msgTypes[5]
+	mi := &file_forward_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -468,7 +715,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[5]
+	mi := &file_forward_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -481,7 +728,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{5}
+	return file_forward_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Place) GetNamespace() string {
@@ -515,7 +762,7 @@ type Points struct {
 
 func (x *Points) Reset() {
 	*x = Points{}
-	mi := &file_forward_proto_msgTypes[6]
+	mi := &file_forward_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -527,7 +774,7 @@ func (x *Points) String() string {
 func (*Points) ProtoMessage() {}
 
 func (x *Points) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[6]
+	mi := &file_forward_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -540,7 +787,7 @@ func (x *Points) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Points.ProtoReflect.Descriptor instead.
 func (*Points) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{6}
+	return file_forward_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Points) GetPoints() []*Point {
@@ -567,7 +814,7 @@ type Point struct {
 
 func (x *Point) Reset() {
 	*x = Point{}
-	mi := &file_forward_proto_msgTypes[7]
+	mi := &file_forward_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -579,7 +826,7 @@ func (x *Point) String() string {
 func (*Point) ProtoMessage() {}
 
 func (x *Point) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[7]
+	mi := &file_forward_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -592,7 +839,7 @@ func (x *Point) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Point.ProtoReflect.Descriptor instead.
 func (*Point) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{7}
+	return file_forward_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Point) GetTerm() uint64 {
@@ -627,14 +874,16 @@ type Request struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Lanes []*Lane                `protobuf:"bytes,1,rep,name=lanes,proto3" json:"lanes,omitempty"`
 	// cancels end the waits of earlier lanes on this stream. They have no effect on answered lanes.
-	Cancels       []*Cancel `protobuf:"bytes,2,rep,name=cancels,proto3" json:"cancels,omitempty"`
+	Cancels []*Cancel `protobuf:"bytes,2,rep,name=cancels,proto3" json:"cancels,omitempty"`
+	// sender is a random number of the sending process.
+	Sender        uint64 `protobuf:"fixed64,3,opt,name=sender,proto3" json:"sender,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_forward_proto_msgTypes[8]
+	mi := &file_forward_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -646,7 +895,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[8]
+	mi := &file_forward_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -659,7 +908,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{8}
+	return file_forward_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Request) GetLanes() []*Lane {
@@ -676,6 +925,13 @@ func (x *Request) GetCancels() []*Cancel {
 	return nil
 }
 
+func (x *Request) GetSender() uint64 {
+	if x != nil {
+		return x.Sender
+	}
+	return 0
+}
+
 // Cancel ends the wait of a lane's blocking command. If the client is gone, other commands that haven't begun
 // are refused. The lane still gets an answer.
 type Cancel struct {
@@ -689,7 +945,7 @@ type Cancel struct {
 
 func (x *Cancel) Reset() {
 	*x = Cancel{}
-	mi := &file_forward_proto_msgTypes[9]
+	mi := &file_forward_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -701,7 +957,7 @@ func (x *Cancel) String() string {
 func (*Cancel) ProtoMessage() {}
 
 func (x *Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[9]
+	mi := &file_forward_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -714,7 +970,7 @@ func (x *Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancel.ProtoReflect.Descriptor instead.
 func (*Cancel) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{9}
+	return file_forward_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Cancel) GetId() uint64 {
@@ -744,7 +1000,7 @@ type Transaction struct {
 
 func (x *Transaction) Reset() {
 	*x = Transaction{}
-	mi := &file_forward_proto_msgTypes[10]
+	mi := &file_forward_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -756,7 +1012,7 @@ func (x *Transaction) String() string {
 func (*Transaction) ProtoMessage() {}
 
 func (x *Transaction) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[10]
+	mi := &file_forward_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -769,7 +1025,7 @@ func (x *Transaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transaction.ProtoReflect.Descriptor instead.
 func (*Transaction) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{10}
+	return file_forward_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Transaction) GetQueued() uint32 {
@@ -804,7 +1060,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_forward_proto_msgTypes[11]
+	mi := &file_forward_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -816,7 +1072,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[11]
+	mi := &file_forward_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -829,7 +1085,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{11}
+	return file_forward_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Watch) GetKey() []byte {
@@ -861,7 +1117,7 @@ type ReadRequest struct {
 
 func (x *ReadRequest) Reset() {
 	*x = ReadRequest{}
-	mi := &file_forward_proto_msgTypes[12]
+	mi := &file_forward_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -873,7 +1129,7 @@ func (x *ReadRequest) String() string {
 func (*ReadRequest) ProtoMessage() {}
 
 func (x *ReadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[12]
+	mi := &file_forward_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -886,7 +1142,7 @@ func (x *ReadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequest.ProtoReflect.Descriptor instead.
 func (*ReadRequest) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{12}
+	return file_forward_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReadRequest) GetNamespace() string {
@@ -936,7 +1192,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_forward_proto_msgTypes[13]
+	mi := &file_forward_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -948,7 +1204,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[13]
+	mi := &file_forward_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -961,7 +1217,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{13}
+	return file_forward_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Part) GetRefusal() Refusal {
@@ -988,7 +1244,7 @@ func (x *Part) GetLast() bool {
 // Lane has the commands of one connection for one partition. They run in order.
 type Lane struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// id identifies the lane in the answer. It is unique on the stream.
+	// id identifies the lane in the answer. It is unique for the sender.
 	Id        uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Partition uint32 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
@@ -1010,14 +1266,20 @@ type Lane struct {
 	Libraries       []byte `protobuf:"bytes,13,opt,name=libraries,proto3" json:"libraries,omitempty"`
 	// user has the ACL rules for the scripts of the commands that begin with the word "restricted". Earlier
 	// releases don't know that word, and refuse the lane.
-	User          []byte `protobuf:"bytes,14,opt,name=user,proto3" json:"user,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	User []byte `protobuf:"bytes,14,opt,name=user,proto3" json:"user,omitempty"`
+	// A lane with a command.Ticket has ticket_partitions instead of partitions, so that release 1.4.0 refuses it. If it
+	// has no term, it is a probe, which has no commands either.
+	TicketPartitions uint32 `protobuf:"varint,15,opt,name=ticket_partitions,json=ticketPartitions,proto3" json:"ticket_partitions,omitempty"`
+	Term             uint64 `protobuf:"varint,16,opt,name=term,proto3" json:"term,omitempty"`
+	History          uint64 `protobuf:"fixed64,17,opt,name=history,proto3" json:"history,omitempty"`
+	After            uint64 `protobuf:"varint,18,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Lane) Reset() {
 	*x = Lane{}
-	mi := &file_forward_proto_msgTypes[14]
+	mi := &file_forward_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1029,7 +1291,7 @@ func (x *Lane) String() string {
 func (*Lane) ProtoMessage() {}
 
 func (x *Lane) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[14]
+	mi := &file_forward_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1042,7 +1304,7 @@ func (x *Lane) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lane.ProtoReflect.Descriptor instead.
 func (*Lane) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{14}
+	return file_forward_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Lane) GetId() uint64 {
@@ -1122,16 +1384,46 @@ func (x *Lane) GetUser() []byte {
 	return nil
 }
 
+func (x *Lane) GetTicketPartitions() uint32 {
+	if x != nil {
+		return x.TicketPartitions
+	}
+	return 0
+}
+
+func (x *Lane) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *Lane) GetHistory() uint64 {
+	if x != nil {
+		return x.History
+	}
+	return 0
+}
+
+func (x *Lane) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
 type Response struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Answers       []*Answer              `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Answers []*Answer              `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
+	// tickets says that the node takes lanes with a ticket.
+	Tickets       bool `protobuf:"varint,2,opt,name=tickets,proto3" json:"tickets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_forward_proto_msgTypes[15]
+	mi := &file_forward_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1143,7 +1435,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[15]
+	mi := &file_forward_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1156,7 +1448,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{15}
+	return file_forward_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Response) GetAnswers() []*Answer {
@@ -1164,6 +1456,13 @@ func (x *Response) GetAnswers() []*Answer {
 		return x.Answers
 	}
 	return nil
+}
+
+func (x *Response) GetTickets() bool {
+	if x != nil {
+		return x.Tickets
+	}
+	return false
 }
 
 type Answer struct {
@@ -1193,7 +1492,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_forward_proto_msgTypes[16]
+	mi := &file_forward_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1205,7 +1504,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[16]
+	mi := &file_forward_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1218,7 +1517,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{16}
+	return file_forward_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Answer) GetId() uint64 {
@@ -1314,7 +1613,7 @@ type Trace struct {
 
 func (x *Trace) Reset() {
 	*x = Trace{}
-	mi := &file_forward_proto_msgTypes[17]
+	mi := &file_forward_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1326,7 +1625,7 @@ func (x *Trace) String() string {
 func (*Trace) ProtoMessage() {}
 
 func (x *Trace) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[17]
+	mi := &file_forward_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1339,7 +1638,7 @@ func (x *Trace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trace.ProtoReflect.Descriptor instead.
 func (*Trace) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{17}
+	return file_forward_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Trace) GetCommand() uint32 {
@@ -1395,7 +1694,7 @@ type Denial struct {
 
 func (x *Denial) Reset() {
 	*x = Denial{}
-	mi := &file_forward_proto_msgTypes[18]
+	mi := &file_forward_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1407,7 +1706,7 @@ func (x *Denial) String() string {
 func (*Denial) ProtoMessage() {}
 
 func (x *Denial) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[18]
+	mi := &file_forward_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1420,7 +1719,7 @@ func (x *Denial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denial.ProtoReflect.Descriptor instead.
 func (*Denial) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{18}
+	return file_forward_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Denial) GetReason() uint32 {
@@ -1446,7 +1745,7 @@ type Called struct {
 
 func (x *Called) Reset() {
 	*x = Called{}
-	mi := &file_forward_proto_msgTypes[19]
+	mi := &file_forward_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1458,7 +1757,7 @@ func (x *Called) String() string {
 func (*Called) ProtoMessage() {}
 
 func (x *Called) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[19]
+	mi := &file_forward_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1471,7 +1770,7 @@ func (x *Called) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Called.ProtoReflect.Descriptor instead.
 func (*Called) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{19}
+	return file_forward_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Called) GetArgs() [][]byte {
@@ -1494,7 +1793,7 @@ type Published struct {
 
 func (x *Published) Reset() {
 	*x = Published{}
-	mi := &file_forward_proto_msgTypes[20]
+	mi := &file_forward_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1506,7 +1805,7 @@ func (x *Published) String() string {
 func (*Published) ProtoMessage() {}
 
 func (x *Published) ProtoReflect() protoreflect.Message {
-	mi := &file_forward_proto_msgTypes[20]
+	mi := &file_forward_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1519,7 +1818,7 @@ func (x *Published) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Published.ProtoReflect.Descriptor instead.
 func (*Published) Descriptor() ([]byte, []int) {
-	return file_forward_proto_rawDescGZIP(), []int{20}
+	return file_forward_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Published) GetCommand() uint32 {
@@ -1554,7 +1853,25 @@ var File_forward_proto protoreflect.FileDescriptor
 
 const file_forward_proto_rawDesc = "" +
 	"\n" +
-	"\rforward.proto\x12\x10zankv.forward.v1\"\xe8\x01\n" +
+	"\rforward.proto\x12\x10zankv.forward.v1\"\xe3\x01\n" +
+	"\rRecallRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x03 \x01(\rR\n" +
+	"partitions\x12\x16\n" +
+	"\x06sender\x18\x04 \x01(\x06R\x06sender\x12\x12\n" +
+	"\x04term\x18\x05 \x01(\x04R\x04term\x12\x18\n" +
+	"\ahistory\x18\x06 \x01(\x06R\ahistory\x120\n" +
+	"\x05lanes\x18\a \x03(\v2\x1a.zankv.forward.v1.RecalledR\x05lanes\"0\n" +
+	"\bRecalled\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\x04R\x05after\"A\n" +
+	"\bVerdicts\x125\n" +
+	"\bverdicts\x18\x01 \x03(\v2\x19.zankv.forward.v1.VerdictR\bverdicts\"7\n" +
+	"\aVerdict\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x18\n" +
+	"\areplies\x18\x02 \x03(\fR\areplies\"\xe8\x01\n" +
 	"\rStatusRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1e\n" +
 	"\n" +
@@ -1602,10 +1919,11 @@ const file_forward_proto_rawDesc = "" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x10\n" +
 	"\x03now\x18\x03 \x01(\x03R\x03now\x12\x18\n" +
-	"\ahistory\x18\x04 \x01(\x06R\ahistory\"k\n" +
+	"\ahistory\x18\x04 \x01(\x06R\ahistory\"\x83\x01\n" +
 	"\aRequest\x12,\n" +
 	"\x05lanes\x18\x01 \x03(\v2\x16.zankv.forward.v1.LaneR\x05lanes\x122\n" +
-	"\acancels\x18\x02 \x03(\v2\x18.zankv.forward.v1.CancelR\acancels\"*\n" +
+	"\acancels\x18\x02 \x03(\v2\x18.zankv.forward.v1.CancelR\acancels\x12\x16\n" +
+	"\x06sender\x18\x03 \x01(\x06R\x06sender\"*\n" +
 	"\x06Cancel\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x10\n" +
 	"\x03how\x18\x02 \x01(\rR\x03how\"t\n" +
@@ -1627,7 +1945,7 @@ const file_forward_proto_rawDesc = "" +
 	"\x04Part\x123\n" +
 	"\arefusal\x18\x01 \x01(\x0e2\x19.zankv.forward.v1.RefusalR\arefusal\x12\x14\n" +
 	"\x05reply\x18\x02 \x01(\fR\x05reply\x12\x12\n" +
-	"\x04last\x18\x03 \x01(\bR\x04last\"\xe0\x02\n" +
+	"\x04last\x18\x03 \x01(\bR\x04last\"\xd1\x03\n" +
 	"\x04Lane\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1c\n" +
@@ -1641,9 +1959,14 @@ const file_forward_proto_rawDesc = "" +
 	"\bpassword\x18\b \x01(\fR\bpassword\x12)\n" +
 	"\x10libraries_digest\x18\f \x01(\fR\x0flibrariesDigest\x12\x1c\n" +
 	"\tlibraries\x18\r \x01(\fR\tlibraries\x12\x12\n" +
-	"\x04user\x18\x0e \x01(\fR\x04user\">\n" +
+	"\x04user\x18\x0e \x01(\fR\x04user\x12+\n" +
+	"\x11ticket_partitions\x18\x0f \x01(\rR\x10ticketPartitions\x12\x12\n" +
+	"\x04term\x18\x10 \x01(\x04R\x04term\x12\x18\n" +
+	"\ahistory\x18\x11 \x01(\x06R\ahistory\x12\x14\n" +
+	"\x05after\x18\x12 \x01(\x04R\x05after\"X\n" +
 	"\bResponse\x122\n" +
-	"\aanswers\x18\x01 \x03(\v2\x18.zankv.forward.v1.AnswerR\aanswers\"\xe9\x02\n" +
+	"\aanswers\x18\x01 \x03(\v2\x18.zankv.forward.v1.AnswerR\aanswers\x12\x18\n" +
+	"\atickets\x18\x02 \x01(\bR\atickets\"\xe9\x02\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x123\n" +
 	"\arefusal\x18\x02 \x01(\x0e2\x19.zankv.forward.v1.RefusalR\arefusal\x12\x1a\n" +
@@ -1673,15 +1996,17 @@ const file_forward_proto_rawDesc = "" +
 	"\acommand\x18\x01 \x01(\rR\acommand\x12\x18\n" +
 	"\asharded\x18\x02 \x01(\bR\asharded\x12\x18\n" +
 	"\achannel\x18\x03 \x01(\fR\achannel\x12\x18\n" +
-	"\amessage\x18\x04 \x01(\fR\amessage*t\n" +
+	"\amessage\x18\x04 \x01(\fR\amessage*\x87\x01\n" +
 	"\aRefusal\x12\x10\n" +
 	"\fREFUSAL_NONE\x10\x00\x12\x14\n" +
 	"\x10REFUSAL_NOT_HERE\x10\x01\x12\x15\n" +
 	"\x11REFUSAL_NAMESPACE\x10\x02\x12\x15\n" +
 	"\x11REFUSAL_MALFORMED\x10\x03\x12\x13\n" +
-	"\x0fREFUSAL_CLOSING\x10\x042\xd8\x01\n" +
+	"\x0fREFUSAL_CLOSING\x10\x04\x12\x11\n" +
+	"\rREFUSAL_PROBE\x10\x052\x9f\x02\n" +
 	"\aForward\x12E\n" +
-	"\bExchange\x12\x19.zankv.forward.v1.Request\x1a\x1a.zankv.forward.v1.Response(\x010\x01\x12?\n" +
+	"\bExchange\x12\x19.zankv.forward.v1.Request\x1a\x1a.zankv.forward.v1.Response(\x010\x01\x12E\n" +
+	"\x06Recall\x12\x1f.zankv.forward.v1.RecallRequest\x1a\x1a.zankv.forward.v1.Verdicts\x12?\n" +
 	"\x04Read\x12\x1d.zankv.forward.v1.ReadRequest\x1a\x16.zankv.forward.v1.Part0\x01\x12E\n" +
 	"\x06Status\x12\x1f.zankv.forward.v1.StatusRequest\x1a\x1a.zankv.forward.v1.StatusesB/Z-github.com/zankv/zankv/cluster/resp/forwardpbb\x06proto3"
 
@@ -1698,60 +2023,68 @@ func file_forward_proto_rawDescGZIP() []byte {
 }
 
 var file_forward_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_forward_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_forward_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_forward_proto_goTypes = []any{
 	(Refusal)(0),          // 0: zankv.forward.v1.Refusal
-	(*StatusRequest)(nil), // 1: zankv.forward.v1.StatusRequest
-	(*Statuses)(nil),      // 2: zankv.forward.v1.Statuses
-	(*Cursor)(nil),        // 3: zankv.forward.v1.Cursor
-	(*ReplicaStatus)(nil), // 4: zankv.forward.v1.ReplicaStatus
-	(*Question)(nil),      // 5: zankv.forward.v1.Question
-	(*Place)(nil),         // 6: zankv.forward.v1.Place
-	(*Points)(nil),        // 7: zankv.forward.v1.Points
-	(*Point)(nil),         // 8: zankv.forward.v1.Point
-	(*Request)(nil),       // 9: zankv.forward.v1.Request
-	(*Cancel)(nil),        // 10: zankv.forward.v1.Cancel
-	(*Transaction)(nil),   // 11: zankv.forward.v1.Transaction
-	(*Watch)(nil),         // 12: zankv.forward.v1.Watch
-	(*ReadRequest)(nil),   // 13: zankv.forward.v1.ReadRequest
-	(*Part)(nil),          // 14: zankv.forward.v1.Part
-	(*Lane)(nil),          // 15: zankv.forward.v1.Lane
-	(*Response)(nil),      // 16: zankv.forward.v1.Response
-	(*Answer)(nil),        // 17: zankv.forward.v1.Answer
-	(*Trace)(nil),         // 18: zankv.forward.v1.Trace
-	(*Denial)(nil),        // 19: zankv.forward.v1.Denial
-	(*Called)(nil),        // 20: zankv.forward.v1.Called
-	(*Published)(nil),     // 21: zankv.forward.v1.Published
-	nil,                   // 22: zankv.forward.v1.Statuses.ReplicasEntry
+	(*RecallRequest)(nil), // 1: zankv.forward.v1.RecallRequest
+	(*Recalled)(nil),      // 2: zankv.forward.v1.Recalled
+	(*Verdicts)(nil),      // 3: zankv.forward.v1.Verdicts
+	(*Verdict)(nil),       // 4: zankv.forward.v1.Verdict
+	(*StatusRequest)(nil), // 5: zankv.forward.v1.StatusRequest
+	(*Statuses)(nil),      // 6: zankv.forward.v1.Statuses
+	(*Cursor)(nil),        // 7: zankv.forward.v1.Cursor
+	(*ReplicaStatus)(nil), // 8: zankv.forward.v1.ReplicaStatus
+	(*Question)(nil),      // 9: zankv.forward.v1.Question
+	(*Place)(nil),         // 10: zankv.forward.v1.Place
+	(*Points)(nil),        // 11: zankv.forward.v1.Points
+	(*Point)(nil),         // 12: zankv.forward.v1.Point
+	(*Request)(nil),       // 13: zankv.forward.v1.Request
+	(*Cancel)(nil),        // 14: zankv.forward.v1.Cancel
+	(*Transaction)(nil),   // 15: zankv.forward.v1.Transaction
+	(*Watch)(nil),         // 16: zankv.forward.v1.Watch
+	(*ReadRequest)(nil),   // 17: zankv.forward.v1.ReadRequest
+	(*Part)(nil),          // 18: zankv.forward.v1.Part
+	(*Lane)(nil),          // 19: zankv.forward.v1.Lane
+	(*Response)(nil),      // 20: zankv.forward.v1.Response
+	(*Answer)(nil),        // 21: zankv.forward.v1.Answer
+	(*Trace)(nil),         // 22: zankv.forward.v1.Trace
+	(*Denial)(nil),        // 23: zankv.forward.v1.Denial
+	(*Called)(nil),        // 24: zankv.forward.v1.Called
+	(*Published)(nil),     // 25: zankv.forward.v1.Published
+	nil,                   // 26: zankv.forward.v1.Statuses.ReplicasEntry
 }
 var file_forward_proto_depIdxs = []int32{
-	22, // 0: zankv.forward.v1.Statuses.replicas:type_name -> zankv.forward.v1.Statuses.ReplicasEntry
-	3,  // 1: zankv.forward.v1.Statuses.cursor:type_name -> zankv.forward.v1.Cursor
-	6,  // 2: zankv.forward.v1.Question.places:type_name -> zankv.forward.v1.Place
-	8,  // 3: zankv.forward.v1.Points.points:type_name -> zankv.forward.v1.Point
-	15, // 4: zankv.forward.v1.Request.lanes:type_name -> zankv.forward.v1.Lane
-	10, // 5: zankv.forward.v1.Request.cancels:type_name -> zankv.forward.v1.Cancel
-	12, // 6: zankv.forward.v1.Transaction.watched:type_name -> zankv.forward.v1.Watch
-	0,  // 7: zankv.forward.v1.Part.refusal:type_name -> zankv.forward.v1.Refusal
-	11, // 8: zankv.forward.v1.Lane.transactions:type_name -> zankv.forward.v1.Transaction
-	17, // 9: zankv.forward.v1.Response.answers:type_name -> zankv.forward.v1.Answer
-	0,  // 10: zankv.forward.v1.Answer.refusal:type_name -> zankv.forward.v1.Refusal
-	21, // 11: zankv.forward.v1.Answer.published:type_name -> zankv.forward.v1.Published
-	18, // 12: zankv.forward.v1.Answer.traces:type_name -> zankv.forward.v1.Trace
-	20, // 13: zankv.forward.v1.Trace.called:type_name -> zankv.forward.v1.Called
-	19, // 14: zankv.forward.v1.Trace.denied:type_name -> zankv.forward.v1.Denial
-	4,  // 15: zankv.forward.v1.Statuses.ReplicasEntry.value:type_name -> zankv.forward.v1.ReplicaStatus
-	9,  // 16: zankv.forward.v1.Forward.Exchange:input_type -> zankv.forward.v1.Request
-	13, // 17: zankv.forward.v1.Forward.Read:input_type -> zankv.forward.v1.ReadRequest
-	1,  // 18: zankv.forward.v1.Forward.Status:input_type -> zankv.forward.v1.StatusRequest
-	16, // 19: zankv.forward.v1.Forward.Exchange:output_type -> zankv.forward.v1.Response
-	14, // 20: zankv.forward.v1.Forward.Read:output_type -> zankv.forward.v1.Part
-	2,  // 21: zankv.forward.v1.Forward.Status:output_type -> zankv.forward.v1.Statuses
-	19, // [19:22] is the sub-list for method output_type
-	16, // [16:19] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	2,  // 0: zankv.forward.v1.RecallRequest.lanes:type_name -> zankv.forward.v1.Recalled
+	4,  // 1: zankv.forward.v1.Verdicts.verdicts:type_name -> zankv.forward.v1.Verdict
+	26, // 2: zankv.forward.v1.Statuses.replicas:type_name -> zankv.forward.v1.Statuses.ReplicasEntry
+	7,  // 3: zankv.forward.v1.Statuses.cursor:type_name -> zankv.forward.v1.Cursor
+	10, // 4: zankv.forward.v1.Question.places:type_name -> zankv.forward.v1.Place
+	12, // 5: zankv.forward.v1.Points.points:type_name -> zankv.forward.v1.Point
+	19, // 6: zankv.forward.v1.Request.lanes:type_name -> zankv.forward.v1.Lane
+	14, // 7: zankv.forward.v1.Request.cancels:type_name -> zankv.forward.v1.Cancel
+	16, // 8: zankv.forward.v1.Transaction.watched:type_name -> zankv.forward.v1.Watch
+	0,  // 9: zankv.forward.v1.Part.refusal:type_name -> zankv.forward.v1.Refusal
+	15, // 10: zankv.forward.v1.Lane.transactions:type_name -> zankv.forward.v1.Transaction
+	21, // 11: zankv.forward.v1.Response.answers:type_name -> zankv.forward.v1.Answer
+	0,  // 12: zankv.forward.v1.Answer.refusal:type_name -> zankv.forward.v1.Refusal
+	25, // 13: zankv.forward.v1.Answer.published:type_name -> zankv.forward.v1.Published
+	22, // 14: zankv.forward.v1.Answer.traces:type_name -> zankv.forward.v1.Trace
+	24, // 15: zankv.forward.v1.Trace.called:type_name -> zankv.forward.v1.Called
+	23, // 16: zankv.forward.v1.Trace.denied:type_name -> zankv.forward.v1.Denial
+	8,  // 17: zankv.forward.v1.Statuses.ReplicasEntry.value:type_name -> zankv.forward.v1.ReplicaStatus
+	13, // 18: zankv.forward.v1.Forward.Exchange:input_type -> zankv.forward.v1.Request
+	1,  // 19: zankv.forward.v1.Forward.Recall:input_type -> zankv.forward.v1.RecallRequest
+	17, // 20: zankv.forward.v1.Forward.Read:input_type -> zankv.forward.v1.ReadRequest
+	5,  // 21: zankv.forward.v1.Forward.Status:input_type -> zankv.forward.v1.StatusRequest
+	20, // 22: zankv.forward.v1.Forward.Exchange:output_type -> zankv.forward.v1.Response
+	3,  // 23: zankv.forward.v1.Forward.Recall:output_type -> zankv.forward.v1.Verdicts
+	18, // 24: zankv.forward.v1.Forward.Read:output_type -> zankv.forward.v1.Part
+	6,  // 25: zankv.forward.v1.Forward.Status:output_type -> zankv.forward.v1.Statuses
+	22, // [22:26] is the sub-list for method output_type
+	18, // [18:22] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_forward_proto_init() }
@@ -1765,7 +2098,7 @@ func file_forward_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_forward_proto_rawDesc), len(file_forward_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   22,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

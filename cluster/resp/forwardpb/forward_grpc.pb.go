@@ -22,6 +22,7 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	Forward_Exchange_FullMethodName = "/zankv.forward.v1.Forward/Exchange"
+	Forward_Recall_FullMethodName   = "/zankv.forward.v1.Forward/Recall"
 	Forward_Read_FullMethodName     = "/zankv.forward.v1.Forward/Read"
 	Forward_Status_FullMethodName   = "/zankv.forward.v1.Forward/Status"
 )
@@ -35,6 +36,9 @@ type ForwardClient interface {
 	// Exchange sends lanes one way and their answers the other way, in any order. If the stream
 	// breaks, a lane without an answer may have run or not.
 	Exchange(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[Request, Response], error)
+	// Recall ends lanes with a ticket, and says what became of them. Only the partition's leader answers; other nodes
+	// return Unavailable. Release 1.4.0 lacks it.
+	Recall(ctx context.Context, in *RecallRequest, opts ...grpc.CallOption) (*Verdicts, error)
 	// Read runs one read and sends its reply in parts, as fast as the caller takes them. The reply is
 	// complete with the part that is marked as the last.
 	Read(ctx context.Context, in *ReadRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Part], error)
@@ -62,6 +66,16 @@ func (c *forwardClient) Exchange(ctx context.Context, opts ...grpc.CallOption) (
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Forward_ExchangeClient = grpc.BidiStreamingClient[Request, Response]
+
+func (c *forwardClient) Recall(ctx context.Context, in *RecallRequest, opts ...grpc.CallOption) (*Verdicts, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Verdicts)
+	err := c.cc.Invoke(ctx, Forward_Recall_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
 
 func (c *forwardClient) Read(ctx context.Context, in *ReadRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Part], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
@@ -101,6 +115,9 @@ type ForwardServer interface {
 	// Exchange sends lanes one way and their answers the other way, in any order. If the stream
 	// breaks, a lane without an answer may have run or not.
 	Exchange(grpc.BidiStreamingServer[Request, Response]) error
+	// Recall ends lanes with a ticket, and says what became of them. Only the partition's leader answers; other nodes
+	// return Unavailable. Release 1.4.0 lacks it.
+	Recall(context.Context, *RecallRequest) (*Verdicts, error)
 	// Read runs one read and sends its reply in parts, as fast as the caller takes them. The reply is
 	// complete with the part that is marked as the last.
 	Read(*ReadRequest, grpc.ServerStreamingServer[Part]) error
@@ -118,6 +135,9 @@ type UnimplementedForwardServer struct{}
 
 func (UnimplementedForwardServer) Exchange(grpc.BidiStreamingServer[Request, Response]) error {
 	return status.Error(codes.Unimplemented, "method Exchange not implemented")
+}
+func (UnimplementedForwardServer) Recall(context.Context, *RecallRequest) (*Verdicts, error) {
+	return nil, status.Error(codes.Unimplemented, "method Recall not implemented")
 }
 func (UnimplementedForwardServer) Read(*ReadRequest, grpc.ServerStreamingServer[Part]) error {
 	return status.Error(codes.Unimplemented, "method Read not implemented")
@@ -152,6 +172,24 @@ func _Forward_Exchange_Handler(srv interface{}, stream grpc.ServerStream) error 
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Forward_ExchangeServer = grpc.BidiStreamingServer[Request, Response]
+
+func _Forward_Recall_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RecallRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ForwardServer).Recall(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Forward_Recall_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ForwardServer).Recall(ctx, req.(*RecallRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
 
 func _Forward_Read_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(ReadRequest)
@@ -189,6 +227,10 @@ var Forward_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "zankv.forward.v1.Forward",
 	HandlerType: (*ForwardServer)(nil),
 	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Recall",
+			Handler:    _Forward_Recall_Handler,
+		},
 		{
 			MethodName: "Status",
 			Handler:    _Forward_Status_Handler,

@@ -88,6 +88,7 @@ var grpcRules = access.Table{
 
 	"/zankv.forward.v1.Forward/Exchange": access.Members,
 	"/zankv.forward.v1.Forward/Read":     forwarded,
+	"/zankv.forward.v1.Forward/Recall":   forwarded,
 	"/zankv.forward.v1.Forward/Status":   forwarded,
 	"/zankv.pubsub.v1.PubSub/Connect":    {Needs: access.Member},
 }
