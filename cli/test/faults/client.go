@@ -106,15 +106,19 @@ func (n *Node) Must(args ...string) string {
 // Do sends a command and returns the reply as text. The elements of an array are separated by spaces.
 // After an error other than an ErrorReply, the connection is of no more use.
 func (c *Conn) Do(timeout time.Duration, args ...string) (string, error) {
-	command := fmt.Appendf(nil, "*%d\r\n", len(args))
-	for _, a := range args {
-		command = fmt.Appendf(command, "$%d\r\n%s\r\n", len(a), a)
-	}
 	_ = c.SetDeadline(time.Now().Add(timeout)) // can't fail in memory
-	if _, err := c.Write(command); err != nil {
+	if _, err := c.Write(appendCommand(nil, args)); err != nil {
 		return "", err
 	}
 	return c.read()
+}
+
+func appendCommand(dst []byte, args []string) []byte {
+	dst = fmt.Appendf(dst, "*%d\r\n", len(args))
+	for _, a := range args {
+		dst = fmt.Appendf(dst, "$%d\r\n%s\r\n", len(a), a)
+	}
+	return dst
 }
 
 func (c *Conn) read() (string, error) {

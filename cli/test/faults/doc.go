@@ -16,8 +16,9 @@
 //
 // The tests of this package are of two kinds. A scene injects one fault, and asserts that nothing
 // acknowledged is lost and that the health checks show the fault while it lasts. The seeded run
-// combines random faults. After the repair it breaks lines, one fault at a time, and demands that
-// clients, a link and a changefeed make progress meanwhile.
+// combines random faults. After the repair it strikes leaders, and demands that the clients of the
+// other nodes get no error, and that each write runs once. Then it breaks lines, one fault at a time, and
+// demands that clients, a link and a changefeed make progress meanwhile.
 //
 // Limits of the simulation:
 //

@@ -84,10 +84,7 @@ const stormLines = "network of all"
 
 // demandProgress breaks the lines of a repaired cluster, one fault at a time.
 func (s *storm) demandProgress() {
-	s.Driver.SetReplicas(3)
-	s.Sleep(time.Second)
-	s.Within(stormRecovery, "three replicas", s.Settled)
-	readers := startReaders(s.Cluster, s.partitions())
+	readers := startReaders(s.Cluster, len(s.Groups()))
 	for range lineFaults {
 		f := s.drawLineFault(s.random)
 		s.note(f.what)

@@ -25,6 +25,8 @@ const (
 	stormCatchUp = 20 * time.Second
 	// stormRecovery is how long the cluster may take to repair itself.
 	stormRecovery = 5 * time.Minute
+	// leaderFaultRounds is the number of a leader's faults that clients of other nodes must not notice.
+	leaderFaultRounds = 3
 )
 
 // TestRandomFaults is the seeded run. Its rounds have consecutive seeds.
@@ -120,6 +122,7 @@ func (s *storm) run(c *Cluster) {
 		c.Must(s.writeCanaries(p, s.opts.Partitions))
 	}
 	sales := startSales(c, time.Second)
+	tallies := startTallies(c, 3*time.Second, c.Nodes...) // any of them may lose the majority
 	for range stormFaults {
 		s.backups = append(s.backups, c.Etcd.Backup())
 		s.pass(stormTime(s.random, 10*time.Millisecond, 25*time.Second))
@@ -129,6 +132,7 @@ func (s *storm) run(c *Cluster) {
 		s.note(s.administer(own))
 		c.Must(w.Violations())
 	}
+	tallies.stop()
 	if sales.stop(); s.random.IntN(2) == 0 {
 		w.Stop() // the repair mustn't depend on writes
 	}
@@ -147,7 +151,12 @@ func (s *storm) run(c *Cluster) {
 	s.checkWanted()
 	w.Check()
 	sales.check()
+	tallies.end()
 	s.checkCanaries()
+	s.Driver.SetReplicas(3)
+	s.Sleep(time.Second)
+	s.Within(stormRecovery, "three replicas", s.Settled)
+	s.demandNoErrors()
 	s.demandProgress()
 }
 
