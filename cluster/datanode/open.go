@@ -201,6 +201,7 @@ func (n *Node) openFrontEnd() (err error) {
 		ChangeUsers: n.users.Change, UsersRefusal: n.users.Refusal,
 		OpenDatabase: n.databases.Create, Unused: n.databases.NewUnused(), Standby: n.primary.Standby,
 		LacksQuorum: n.primary.LacksQuorum, SlowNode: n.fitness.Slow,
+		LastLeader: n.backend.LastLeader, Absent: n.backend.Absent,
 		Feed: n.feeds, Source: n.feeds.Copies, ResetStats: n.stats.Reset, Glance: n.stats.Glance,
 	})
 	if err != nil {

@@ -19,69 +19,6 @@ func hexID(id uint64) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// slotSpan is a range of slots, both ends included.
-type slotSpan struct{ first, last int }
-
-// shard is a node with the slots that it leads and the nodes that hold replicas of them.
-type shard struct {
-	leader Node
-	spans  []slotSpan
-	// only nodes that lead nothing: clients treat a node as either a master or a replica
-	replicas []Node
-}
-
-// topology describes the namespace as a Redis Cluster: one shard per leading node, ordered by slot.
-func topology(who *session) []*shard {
-	if who.ns == nil { // like any other database but 0, an unused one has no cluster port
-		return nil
-	}
-	var shards []*shard
-	byID := make(map[uint64]*shard)
-	for p := range who.ns.Partitions {
-		leader, ok := who.srv.backend.Leader(who.ns, p)
-		if !ok || leader.ClusterPort == 0 {
-			continue
-		}
-		s := byID[leader.ID]
-		if s == nil {
-			s = &shard{leader: leader}
-			byID[leader.ID] = s
-			shards = append(shards, s)
-		}
-		s.add(slotRange(who.ns, p))
-	}
-	addReplicas(who, byID)
-	return shards
-}
-
-func (s *shard) add(first, last int) {
-	if first > last {
-		return
-	}
-	if n := len(s.spans); n > 0 && s.spans[n-1].last+1 == first {
-		s.spans[n-1].last = last
-		return
-	}
-	s.spans = append(s.spans, slotSpan{first, last})
-}
-
-func addReplicas(who *session, byID map[uint64]*shard) {
-	placed := make(map[uint64]bool)
-	for p := range who.ns.Partitions {
-		leader, _ := who.srv.backend.Leader(who.ns, p)
-		s := byID[leader.ID]
-		if s == nil {
-			continue
-		}
-		for _, n := range who.srv.backend.Replicas(who.ns, p) {
-			if byID[n.ID] == nil && !placed[n.ID] && n.ClusterPort != 0 {
-				placed[n.ID] = true
-				s.replicas = append(s.replicas, n)
-			}
-		}
-	}
-}
-
 // inCluster refuses a command if the namespace can't be used as a cluster.
 func inCluster(answer func(*session, *command.Reply, [][]byte)) func(*session, *command.Reply, [][]byte) {
 	return func(who *session, r *command.Reply, args [][]byte) {
@@ -96,23 +33,24 @@ func inCluster(answer func(*session, *command.Reply, [][]byte)) func(*session, *
 func clusterSlots(who *session, r *command.Reply, _ [][]byte) {
 	type row struct {
 		slotSpan
-		*shard
+		nodes []member
 	}
 	var rows []row
 	for _, s := range topology(who) {
+		// This reply has no flags, so it omits failed replicas. A failed master stays, or its slots would vanish.
+		nodes := append([]member{s.master}, slices.DeleteFunc(s.replicas, func(m member) bool { return m.failed })...)
 		for _, span := range s.spans {
-			rows = append(rows, row{span, s})
+			rows = append(rows, row{span, nodes})
 		}
 	}
 	slices.SortFunc(rows, func(a, b row) int { return cmp.Compare(a.first, b.first) })
 	r.Array(len(rows))
 	for _, row := range rows {
-		r.Array(3 + len(row.replicas))
+		r.Array(2 + len(row.nodes))
 		r.Int(int64(row.first))
 		r.Int(int64(row.last))
-		slotNode(r, row.leader)
-		for _, n := range row.replicas {
-			slotNode(r, n)
+		for _, m := range row.nodes {
+			slotNode(r, m.Node)
 		}
 	}
 }
@@ -138,14 +76,14 @@ func clusterShards(who *session, r *command.Reply, _ [][]byte) {
 		}
 		r.BulkString("nodes")
 		r.Array(1 + len(s.replicas))
-		shardNode(r, s.leader, "master")
+		shardNode(r, s.master, "master")
 		for _, n := range s.replicas {
 			shardNode(r, n, "replica")
 		}
 	}
 }
 
-func shardNode(r *command.Reply, n Node, role string) {
+func shardNode(r *command.Reply, n member, role string) {
 	r.Map(7)
 	r.BulkString("id")
 	r.BulkString(hexID(n.ID))
@@ -160,13 +98,17 @@ func shardNode(r *command.Reply, n Node, role string) {
 	r.BulkString("replication-offset")
 	r.Int(0)
 	r.BulkString("health")
-	r.BulkString("online")
+	if n.failed {
+		r.BulkString("fail") // as Redis sends it; its documentation says "failed"
+	} else {
+		r.BulkString("online")
+	}
 }
 
 func clusterNodes(who *session, r *command.Reply, _ [][]byte) {
 	var text strings.Builder
 	for _, s := range topology(who) {
-		text.WriteString(nodeLine(who, s.leader, "master", "-"))
+		text.WriteString(nodeLine(who, s.master, "master", "-"))
 		for _, span := range s.spans {
 			if span.first == span.last {
 				fmt.Fprintf(&text, " %d", span.first)
@@ -176,27 +118,34 @@ func clusterNodes(who *session, r *command.Reply, _ [][]byte) {
 		}
 		text.WriteByte('\n')
 		for _, n := range s.replicas {
-			text.WriteString(nodeLine(who, n, "slave", hexID(s.leader.ID)) + "\n")
+			text.WriteString(nodeLine(who, n, "slave", hexID(s.master.ID)) + "\n")
 		}
 	}
 	r.Verbatim(text.String())
 }
 
 // nodeLine returns a line of CLUSTER NODES without the slots.
-func nodeLine(who *session, n Node, role, master string) string {
+func nodeLine(who *session, n member, role, master string) string {
+	flags, link := role, "connected"
 	if n.ID == who.srv.opt.NodeID {
-		role = "myself," + role
+		flags = "myself," + flags
 	}
-	return fmt.Sprintf("%s %s:%d@%d %s %s 0 0 1 connected",
-		hexID(n.ID), n.Host, n.ClusterPort, n.ClusterPort, role, master)
+	if n.failed {
+		flags += ",fail"
+	}
+	if n.disconnected {
+		link = "disconnected"
+	}
+	return fmt.Sprintf("%s %s:%d@%d %s %s 0 0 1 %s",
+		hexID(n.ID), n.Host, n.ClusterPort, n.ClusterPort, flags, master, link)
 }
 
 // clusterReplicas answers with the lines that CLUSTER NODES has for the replicas of a node.
 func clusterReplicas(who *session, r *command.Reply, args [][]byte) {
 	id := string(args[2])
-	named := func(n Node) bool { return hexID(n.ID) == id }
+	named := func(n member) bool { return hexID(n.ID) == id }
 	for _, s := range topology(who) {
-		if named(s.leader) {
+		if named(s.master) {
 			r.Array(len(s.replicas))
 			for _, n := range s.replicas {
 				r.BulkString(nodeLine(who, n, "slave", id))
@@ -221,19 +170,17 @@ func clusterKeySlot(_ *session, r *command.Reply, args [][]byte) {
 
 func clusterInfo(who *session, r *command.Reply, _ [][]byte) {
 	shards := topology(who)
-	covered, nodes := 0, 0
+	served, nodes := 0, 0
 	for _, s := range shards {
 		nodes += 1 + len(s.replicas)
-		for _, span := range s.spans {
-			covered += span.last - span.first + 1
-		}
+		served += s.served
 	}
 	state := "ok"
-	if covered < store.Slots {
+	if served < store.Slots {
 		state = "fail"
 	}
 	r.Verbatim(fmt.Sprintf("cluster_enabled:1\r\ncluster_state:%s\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%d\r\n"+
 		"cluster_slots_pfail:0\r\ncluster_slots_fail:%d\r\ncluster_known_nodes:%d\r\ncluster_size:%d\r\n"+
 		"cluster_current_epoch:1\r\ncluster_my_epoch:1\r\n",
-		state, store.Slots, covered, store.Slots-covered, nodes, len(shards)))
+		state, store.Slots, served, store.Slots-served, nodes, len(shards)))
 }

@@ -46,7 +46,7 @@ func (c *Contact) sample(tick int64) {
 	if s.opt.CutOffAfter == 0 || len(c.since) == 0 && tick%int64(time.Second/tickEvery) != 0 {
 		return
 	}
-	now, down, was := s.now(), s.channels.Unreachable(), c.since
+	now, down, was := s.now(), c.Unreachable(), c.since
 	found := &losses{map[partitionName]bool{}, map[string]loss{}}
 	c.since = map[partitionName]time.Time{}
 	for ns := range s.backend.Namespaces() {
@@ -101,6 +101,9 @@ func (c *Contact) reaches(ns *Namespace, number int, down map[uint64]bool) bool 
 	return len(replicas) < 2*len(slices.DeleteFunc(slices.Clone(replicas), func(n Node) bool { return down[n.ID] }))
 }
 
+// Unreachable returns the nodes that refuse this node's connections, or have been silent for some seconds.
+func (c *Contact) Unreachable() map[uint64]bool { return c.srv.channels.Unreachable() }
+
 // Lost reports whether a partition had been out of reach for long at the last sample.
 func (c *Contact) Lost(namespace string, number int) bool {
 	l := c.losses.Load()
@@ -109,7 +112,7 @@ func (c *Contact) Lost(namespace string, number int) bool {
 
 // stillLost is Lost, unless the partition has come back since the sample.
 func (c *Contact) stillLost(ns *Namespace, number int) bool {
-	return c.Lost(ns.Name, number) && !c.reaches(ns, number, c.srv.channels.Unreachable())
+	return c.Lost(ns.Name, number) && !c.reaches(ns, number, c.Unreachable())
 }
 
 // Lacks returns a namespace of which this node has lost a leader, or "". It looks at the family of a namespace or

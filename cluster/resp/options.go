@@ -101,6 +101,12 @@ type Options struct {
 	CutOffAfter time.Duration
 	// SlowNode reports whether a node is known to answer, but slowly. It may be nil.
 	SlowNode func(node uint64) bool
+	// LastLeader returns the node that has led a partition last, for the times when Backend.Leader knows none. If
+	// none has led yet, it returns the one that should. It must not block, and may be nil.
+	LastLeader func(ns *Namespace, partition int) (Node, bool)
+	// Absent reports whether a node's registration has ended, which is the first step of a planned stop. It must
+	// not block, and may be nil.
+	Absent func(node uint64) bool
 	// ClusterID is the id of the node's cluster.
 	ClusterID string
 	// ForwardTimeout is how long the node waits for the answer to a forwarded command (10 seconds, or twice

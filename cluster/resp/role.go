@@ -31,7 +31,7 @@ func masterOf(who *session) (master Node, replica bool) {
 		ns = who.home
 	}
 	for p := range ns.Partitions {
-		switch leader, ok := who.srv.backend.Leader(ns, p); {
+		switch leader, ok := who.srv.lastLeader(ns, p); {
 		case !ok:
 		case self(leader):
 			return Node{}, false
@@ -67,7 +67,11 @@ func role(who *session, r *command.Reply, _ [][]byte) {
 	r.BulkString("slave")
 	r.BulkString(master.Host)
 	r.Int(int64(master.port(who.kind)))
-	r.BulkString("connected")
+	if who.srv.contact.Unreachable()[master.ID] {
+		r.BulkString("connect")
+	} else {
+		r.BulkString("connected")
+	}
 	r.Int(0)
 }
 
@@ -80,7 +84,7 @@ func infoRole(who *session) []InfoField {
 	fields := []InfoField{
 		{"role", "slave"}, {"master_host", master.Host}, {"master_port", strconv.Itoa(master.port(who.kind))},
 	}
-	if master.Host != unknownHost {
+	if master.Host != unknownHost && !who.srv.contact.Unreachable()[master.ID] {
 		return append(fields, InfoField{"master_link_status", "up"}, InfoField{"master_last_io_seconds_ago", "0"},
 			InfoField{"master_sync_in_progress", "0"})
 	}

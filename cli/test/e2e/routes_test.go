@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -114,17 +113,17 @@ func TestNoForward(t *testing.T) {
 	}
 }
 
-// namespace2 creates a namespace in which not every node answers DBSIZE. It waits until CLUSTER
-// SHARDS returns shards on every node.
+// namespace2 creates a namespace in which not every node answers DBSIZE. It waits until every node knows a leader:
+// its cluster port then answers a read, or redirects it.
 func namespace2(t *testing.T, c *processes.Cluster, name string, flags ...string) {
 	t.Helper()
 	_, err := c.CreateNamespace(t.Context(), name, flags...)
 	must(t, "namespace", err)
 	testkit.Await(t, "a leader of "+name+" on every node", func() error {
-		for i, n := range c.Nodes {
-			shards, err := plain(t, n.Bound(name)).ClusterShards(t.Context()).Result()
-			if err != nil || len(shards) == 0 {
-				return fmt.Errorf("node %s: %d shards, %w", strconv.Itoa(i), len(shards), err)
+		for _, n := range c.Nodes {
+			err := plain(t, n.Cluster(name)).Exists(t.Context(), "t:k").Err()
+			if err != nil && !strings.HasPrefix(err.Error(), "MOVED") {
+				return fmt.Errorf("%s: %w", n.Name, err)
 			}
 		}
 		return nil

@@ -59,7 +59,8 @@ func Dialer(of context.Context) func(ctx context.Context, network, addr string) 
 	}
 }
 
-// LeaderPorts asks the server at addr for the cluster port of each slot's leader.
+// LeaderPorts asks the server at addr for the cluster port of each slot's leader. During an election that is
+// the last one.
 func LeaderPorts(ctx context.Context, addr string, slots ...int) (ports []int, err error) {
 	client := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, Dialer: Dialer(ctx)})
 	defer client.Close()
@@ -67,7 +68,7 @@ func LeaderPorts(ctx context.Context, addr string, slots ...int) (ports []int, e
 	if err != nil {
 		return nil, err
 	}
-	leads := func(n redis.Node) bool { return n.Role == "master" }
+	leads := func(n redis.Node) bool { return n.Role == "master" && n.Health == "online" }
 	for _, slot := range slots {
 		holds := func(r redis.SlotRange) bool { return r.Start <= int64(slot) && int64(slot) <= r.End }
 		i := slices.IndexFunc(shards, func(s redis.ClusterShard) bool {

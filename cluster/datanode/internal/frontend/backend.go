@@ -73,6 +73,30 @@ func (b *Backend) Leader(c *resp.Namespace, number int) (resp.Node, bool) {
 	return b.node(view, leader, c.Name)
 }
 
+// LastLeader is resp.Options.LastLeader. An announcement stays in the metadata until the next one replaces it.
+func (b *Backend) LastLeader(c *resp.Namespace, number int) (resp.Node, bool) {
+	view := b.Meta.View()
+	ns, ok := view.Namespaces[c.Name]
+	if !ok || len(ns.Partitions) == 0 {
+		return resp.Node{}, false
+	}
+	// In a growth, the view has more partitions than c for a moment. This one begins with the same slot.
+	p := &ns.Partitions[number*len(ns.Partitions)/c.Partitions]
+	for _, id := range append([]meta.NodeID{p.Leader.Node}, p.Placement.Nodes...) {
+		if node, ok := b.node(view, id, c.Name); ok {
+			return node, true
+		}
+	}
+	return resp.Node{}, false
+}
+
+// Absent is resp.Options.Absent. A view from the disk doesn't know which nodes are registered.
+func (b *Backend) Absent(id uint64) bool {
+	view := b.Meta.View()
+	node := view.Nodes[meta.NodeID(id)]
+	return !view.Saved && (node == nil || !node.Live)
+}
+
 func (b *Backend) node(view *meta.View, id meta.NodeID, namespace string) (resp.Node, bool) {
 	node, ok := view.Nodes[id]
 	if !ok {
