@@ -233,9 +233,12 @@ func (w *watch) masters() []string {
 	return all
 }
 
+// others returns the Sentinel ports of the other nodes that run.
 func (w *watch) others(view *meta.View, peers []*nodeapi.Primary) (all []string) {
+	// A dead node stays registered until its lease ends, and for as long as etcd is away.
+	down := w.o.Front.Contact().Unreachable()
 	for id, node := range view.Nodes {
-		if id != w.o.ID && node.Live {
+		if id != w.o.ID && node.Live && !down[uint64(id)] {
 			all = append(all, portOf(node, node.SentinelPorts[w.namespace]))
 		}
 	}
