@@ -28,7 +28,7 @@ func (s *session) covered(write bool) (only cursors.Selection, problem string) {
 	}
 	only = cursors.None(s.ns.Partitions)
 	for p := range s.ns.Partitions {
-		switch leader, known := s.srv.backend.Leader(s.ns, p); {
+		switch leader, known := s.srv.lastLeader(s.ns, p); {
 		case s.leads(p), known && leader.ID == shard:
 			only.Add(p)
 		case !known: // no node would cover it
