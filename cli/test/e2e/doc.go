@@ -5,7 +5,8 @@
 //	local_test.go      zankv local: start, stop, restart
 //	clients_test.go    go-redis and redis-cli, with Redis itself as the oracle. The other clients_
 //	                   files run go-redis, redis-py, ioredis, Jedis and Redis's own tools on a
-//	                   suite of all types, and every library with its default settings
+//	                   suite of all types, and every library with its default settings.
+//	                   clients_restart_test.go restarts the nodes under cluster clients
 //	applications_test.go  Celery, Sidekiq, BullMQ and others, which use Redis
 //	follow_test.go     applications and topics that follow a switch to another cluster
 //	routes_test.go     which port answers which command, on which node
