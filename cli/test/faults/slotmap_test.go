@@ -139,13 +139,15 @@ func TestBystanderSeesNoHandover(t *testing.T) {
 			t.Parallel()
 			Run(t, Options{NoDriver: true}, func(c *Cluster) {
 				c.Nodes[0].Must("SET", "k", "1")
-				bystander := dialPort(c.Followers(0)[1], clusterPort)
+				bystander := c.Followers(0)[1]
 				withSlowLines(c)
-				var transfer sync.WaitGroup
-				transfer.Go(func() { handOver(c, 0) })
-				defer transfer.Wait()
-				for began := time.Now(); time.Since(began) < time.Second && !c.T.Failed(); c.Sleep(5 * time.Millisecond) {
-					bystander.want(want, line)
+				var group sync.WaitGroup
+				defer group.Wait()
+				group.Go(func() { handOver(c, 0) })
+				for range 100 { // with a client each, because one that waits for its reply could miss the election
+					client := dialPort(bystander, clusterPort)
+					group.Go(func() { client.want(want, line) })
+					c.Sleep(5 * time.Millisecond)
 				}
 			})
 		})
@@ -164,7 +166,9 @@ func offers(at, n *Node) (replies []string) {
 	healthy := func(line string) bool { return strings.Contains(line, addr) && !strings.Contains(line, ",fail ") }
 	//lint:ignore SA1019 clients still send it
 	slots, err := client.ClusterSlots(ctx).Result()
-	c.Must(err)
+	if len(slots) == 0 {
+		c.T.Fatalf("%s maps no slots: %v", at, err)
+	}
 	note("SLOTS", slices.ContainsFunc(slots[0].Nodes, func(n redis.ClusterNode) bool { return n.Addr == addr }))
 	for _, node := range client.ClusterShards(ctx).Val()[0].Nodes {
 		note("SHARDS", address(int(node.Port)) == addr && node.Health == "online")
