@@ -12,7 +12,8 @@ import (
 )
 
 // A node that has lost a partition's leader holds commands, because an election ends within seconds. When it takes
-// longer than Options.CutOffAfter, the node is cut off or the partition has no quorum. Waiting helps in neither case:
+// longer than Options.CutOffAfter, or twice that if a majority answers, the node is cut off or the partition has no
+// quorum. Waiting helps in neither case:
 //
 //   - Commands for the partition are refused at once, and those that wait for its changes get an error.
 //   - Clients that listen to its changes are disconnected, so that they can go to another node.
@@ -58,8 +59,12 @@ func (c *Contact) sample(tick int64) {
 			if c.reaches(ns, number, down) {
 				continue
 			}
-			at := partitionName{ns.Name, number}
-			if c.since[at] = cmp.Or(was[at], now); now.Sub(c.since[at]) >= s.opt.CutOffAfter {
+			at, patience := partitionName{ns.Name, number}, s.opt.CutOffAfter
+			// The next leader may die too. A partition that is lost already stays so until it has one.
+			if !c.Lost(ns.Name, number) && c.reachesMajority(ns, number, down) {
+				patience *= 2
+			}
+			if c.since[at] = cmp.Or(was[at], now); now.Sub(c.since[at]) >= patience {
 				lost++
 				l := found.homes[ns.home()]
 				l.whole = l.whole || ns.Database == 0 && lost == ns.Partitions
@@ -94,11 +99,22 @@ func (c *Contact) reaches(ns *Namespace, number int, down map[uint64]bool) bool 
 	if exec := backend.Executor(ns, number); exec != nil {
 		return !exec.LacksQuorum() // etcd may name a leader that the replica doesn't hear
 	}
+	return c.reachesMajority(ns, number, down)
+}
+
+// reachesMajority reports whether this node has lines to more than half of a partition's replicas.
+func (c *Contact) reachesMajority(ns *Namespace, number int, down map[uint64]bool) bool {
 	if len(down) == 0 {
 		return true
 	}
-	replicas := backend.Replicas(ns, number)
+	replicas := c.srv.backend.Replicas(ns, number)
 	return len(replicas) < 2*len(slices.DeleteFunc(slices.Clone(replicas), func(n Node) bool { return down[n.ID] }))
+}
+
+// mayElect reports whether a partition lacks a leader, or has only just got one, and can be expected to serve soon.
+func (c *Contact) mayElect(ns *Namespace, number int, elected bool) bool {
+	down := c.Unreachable()
+	return c.srv.opt.CutOffAfter != 0 && (elected || !c.reaches(ns, number, down)) && c.reachesMajority(ns, number, down)
 }
 
 // Unreachable returns the nodes that refuse this node's connections, or have been silent for some seconds.

@@ -94,7 +94,7 @@ type Options struct {
 	// SearchBytes bounds the results of large index queries together (128 MiB). One can always run.
 	SearchBytes int64
 	// RetryFor is how long a command is retried while its partition has no reachable leader (4
-	// seconds).
+	// seconds). It is twice that during elections, if CutOffAfter is set.
 	RetryFor time.Duration
 	// CutOffAfter is how long a partition's leader must be out of reach until nothing waits for it (contact.go).
 	// 0 means for ever.

@@ -17,6 +17,8 @@ type retries struct {
 	elected  <-chan struct{} // closed if a new leader was found since before the last attempt
 	hurried  bool            // only the attempts without a pause are made
 	last     bool            // the server closes, and the deadline allows for that
+	news     bool            // a new leader was found during a pause
+	extended bool            // the deadline allows for a second election
 }
 
 // next waits until it is time to send a lane again. started says whether the last attempt reached a
@@ -36,6 +38,9 @@ func (r *retries) next(l *lane, started bool) bool {
 			r.deadline = limit
 		}
 	}
+	if !now.Before(r.deadline) && !r.last && !r.extended && r.srv.contact.mayElect(l.ns, l.partition, r.news) {
+		r.deadline, r.extended = r.deadline.Add(r.srv.opt.RetryFor), true
+	}
 	if r.hurried || !now.Before(r.deadline) || r.srv.grown(l.ns) != nil || r.srv.contact.stillLost(l.ns, l.partition) {
 		return false
 	}
@@ -45,6 +50,7 @@ func (r *retries) next(l *lane, started bool) bool {
 	case <-t.C:
 	case <-elected: // it will serve in a moment
 		r.backoff.Reset()
+		r.news = true
 	}
 	return true
 }

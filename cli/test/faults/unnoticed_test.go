@@ -214,6 +214,23 @@ func TestWriteStaysUnknownWithoutAMajority(t *testing.T) {
 	})
 }
 
+// The other replicas answer, but need six seconds for their election.
+func TestWriteWaitsOutALongElection(t *testing.T) {
+	Run(t, Options{Nodes: 4}, func(c *Cluster) {
+		sender, others := withoutReplica(c), c.Followers(0)
+		unsent := connected(c, sender)
+		lost := loseAnswer(c, sender, "INCR", "lost")
+		c.Network.Cut(others[0].machine, others[1].machine, true)
+		c.Sleep(100 * time.Millisecond)
+		waiting := later(unsent, "INCR", "unsent")
+		c.Sleep(5 * time.Second)
+		c.Network.Cut(others[0].machine, others[1].machine, false)
+		if first, second := lost(), waiting(); first != "1" || second != "1" {
+			c.T.Errorf("got %q and %q, want 1 twice", first, second)
+		}
+	})
+}
+
 // A client waits at the leader. The partition moves, and later its new leader dies.
 func TestWaitThatHasMovedTakesNothingInDoubt(t *testing.T) {
 	Run(t, Options{}, func(c *Cluster) {
