@@ -38,8 +38,8 @@
 //  1. Each command gets one reply, and replies come in the order of the commands.
 //  2. Commands of one connection to one partition are evaluated in the order in which they were
 //     sent, even if they are forwarded or sent again.
-//  3. A write is sent again only if it certainly wasn't run. A write whose answer was lost is never
-//     sent again: the client gets the UNKNOWN error.
+//  3. A write is sent again only if it certainly wasn't run. If its answer was lost, the leader's
+//     log decides that (forward_recall.go). Where it can't, the client gets the UNKNOWN error.
 //  4. If any part of a scattered command fails, the error is the command's reply.
 //  5. The parser gives the same result however the bytes were split into reads, and it agrees with
 //     Redis.
