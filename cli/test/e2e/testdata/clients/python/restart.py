@@ -19,12 +19,13 @@ class Counter:
         assert got == (self.count, self.count), f"{self.key}: INCR and GET give {got}, want {self.count}"
 
     def run(self, done):
-        try:
-            while not done.wait(0.002):
-                self.step()
-        except Exception:
-            traceback.print_exc()
-            os._exit(1)
+        while not done.wait(0.002):
+            self.step()
+
+
+def exit_with(failure):
+    traceback.print_exception(failure.exc_value)
+    os._exit(1)
 
 
 def counters(address, prefix, keys):
@@ -33,6 +34,7 @@ def counters(address, prefix, keys):
 
 
 def main(address, *keys):
+    threading.excepthook = exit_with
     busy, idle = counters(address, "busy", keys), counters(address, "idle", keys)
     done = threading.Event()
     threads = [threading.Thread(target=c.run, args=(done,), daemon=True) for c in busy]
