@@ -4,8 +4,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
+	"google.golang.org/grpc"
+
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 	"github.com/zankv/zankv/cluster/resp/pubsub"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -176,5 +181,50 @@ func TestNewPasswordEndsSubscriptions(t *testing.T) {
 		if _, err := c.rd.ReadByte(); err == nil {
 			t.Error("the subscriber is still connected")
 		}
+	})
+}
+
+// TestPublishAcrossACutLine checks that a short cut delays messages, and that a long one disconnects exactly the
+// subscribers who miss some.
+func TestPublishAcrossACutLine(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		network := memnet.New()
+		all, publishers := network.Host(), network.Host()
+		cl := newClusterOn(t, all, 2, func(o *Options) {
+			if o.NodeID == 1 {
+				o.DialOptions = []grpc.DialOption{direct.Dial(publishers.Dial).Option()}
+			}
+		}, oneNamespace(1))
+		cl.connectNodes()
+		subscriber := func(command, name string) *client {
+			c := cl.nodes[1].dial(NamespacePort)
+			c.want(confirmed(command, name, 1), command, name)
+			return c
+		}
+		plain, pattern := subscriber("subscribe", "news"), subscriber("psubscribe", "n*")
+		shard, other := subscriber("ssubscribe", "news"), subscriber("subscribe", "weather")
+		from := cl.nodes[0].dial(NamespacePort)
+		publishInCut := func(length time.Duration) {
+			publishers.Block(all, true)
+			time.Sleep(5 * time.Second)
+			from.want(":0\r\n", "PUBLISH", "news", "m")
+			from.want(":0\r\n", "SPUBLISH", "news", "m")
+			time.Sleep(length)
+			publishers.Block(all, false)
+			time.Sleep(5 * time.Second)
+			for _, c := range []*client{plain, pattern, shard, other, from} {
+				c.nc.SetDeadline(time.Now().Add(testkit.Patience))
+			}
+		}
+		publishInCut(15 * time.Second)
+		plain.expect(message("message", "news", "m"))
+		pattern.expect(message("pmessage", "n*", "news", "m"))
+		shard.expect(message("smessage", "news", "m"))
+		publishInCut(40 * time.Second)
+		plain.ended()
+		pattern.ended()
+		shard.ended()
+		from.want(":1\r\n", "PUBLISH", "weather", "fine")
+		other.expect(message("message", "weather", "fine"))
 	})
 }

@@ -186,13 +186,26 @@ func (p *pushes) admits(n, most int) bool {
 	return !p.mu.cut && waiting <= most && !p.isSlow(waiting)
 }
 
-// cutOff disconnects the client. The caller holds the lock.
+// cutOff disconnects a client whose pushes find no room. The caller holds the lock.
 func (p *pushes) cutOff() {
-	if !p.mu.cut {
-		p.mu.cut = true
+	if p.disconnectLocked() {
 		p.c.srv.stats.dropped.Add(1)
+	}
+}
+
+// disconnect closes the connection. No later push reaches the client.
+func (p *pushes) disconnect() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.disconnectLocked()
+}
+
+func (p *pushes) disconnectLocked() (first bool) {
+	if first = !p.mu.cut; first {
+		p.mu.cut = true
 		p.c.nc.Close()
 	}
+	return first
 }
 
 // isSlow reports whether too many bytes have been waiting for too long. The caller holds the lock.

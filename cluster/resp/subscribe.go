@@ -108,6 +108,10 @@ func rebinding(answer func(*session, *command.Reply, [][]byte)) func(*conn, *com
 
 // Receive implements pubsub.Subscriber.
 func (s *subscriptions) Receive(m *pubsub.Message) {
+	if m.Lost { // the protocol has no other way to tell the client
+		s.c.pushes.disconnect()
+		return
+	}
 	if !s.c.session.mayHear(m) {
 		return
 	}

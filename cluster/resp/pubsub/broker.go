@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -30,6 +31,8 @@ type Message struct {
 	Encoded [2][]byte
 	// Local is for the subscribers on the publisher's node. Other nodes don't get it.
 	Local any
+	// Lost says that the subscriber has missed a message for good. There is no Payload then.
+	Lost bool
 }
 
 // Subscriber receives messages.
@@ -49,13 +52,17 @@ type Options struct {
 	Node   uint64 // this node's id
 	Dial   func(addr string) (*grpc.ClientConn, error)
 	Logger *slog.Logger
-	// QueueBytes bounds the messages that wait for one node (64 MiB). More are dropped.
+	// QueueBytes bounds the messages that are kept for one node (64 MiB). Beyond it the oldest are given up.
 	QueueBytes int
 }
+
+// audience holds the subscribers of a topic on this node, with the time at which each subscribed.
+type audience map[Subscriber]time.Time
 
 // Broker connects the publishers and subscribers of a node with those of the others.
 type Broker struct {
 	opt     Options
+	started time.Time
 	ctx     context.Context
 	end     context.CancelFunc
 	group   sync.WaitGroup
@@ -63,28 +70,34 @@ type Broker struct {
 	changes atomic.Bool // see ChangesWanted
 
 	mu      sync.RWMutex
-	local   table[map[Subscriber]struct{}]
+	local   table[audience]
 	version uint64 // grows with each change of local
 	remotes map[uint64]*remote
+	intakes map[uint64]*intake
 	links   map[uint64]*link
 }
 
 // New returns a Broker that knows no other node yet.
 func New(opt Options) *Broker {
 	opt.Logger = cmp.Or(opt.Logger, slog.Default())
-	b := &Broker{opt: opt, version: 1, local: newTable[map[Subscriber]struct{}](), remotes: make(map[uint64]*remote), links: make(map[uint64]*link)}
+	opt.QueueBytes = cmp.Or(opt.QueueBytes, maxQueue)
+	b := &Broker{
+		opt: opt, started: time.Now(), version: 1, local: newTable[audience](),
+		remotes: make(map[uint64]*remote), intakes: make(map[uint64]*intake), links: make(map[uint64]*link),
+	}
 	b.ctx, b.end = context.WithCancel(context.Background())
 	return b
 }
 
-// Close ends the connections to other nodes. Nothing may be published after that.
+// Close lets the other nodes take the last messages, and ends the connections. Nothing may be published after that.
 func (b *Broker) Close() {
+	b.drain()
 	b.end()
 	b.SetNodes(nil)
 	b.group.Wait()
 }
 
-// Dropped returns the number of messages that waited for a node in vain, or found no room to wait.
+// Dropped returns the number of messages that were given up although their node had a known subscriber.
 func (b *Broker) Dropped() uint64 { return b.dropped.Load() }
 
 // ResetDropped sets that number to 0.
@@ -96,10 +109,12 @@ func (b *Broker) Subscribe(who Subscriber, to Topic) {
 	defer b.mu.Unlock()
 	subscribers := b.local.get(to)
 	if subscribers == nil {
-		subscribers = make(map[Subscriber]struct{})
+		subscribers = make(audience)
 		b.local.set(to, subscribers)
 	}
-	subscribers[who] = struct{}{}
+	if _, had := subscribers[who]; !had {
+		subscribers[who] = time.Now()
+	}
 	b.changedLocked(to)
 }
 
@@ -122,7 +137,7 @@ func (b *Broker) countChangesLocked() {
 	wanted := b.local.changes > 0
 	for id := range b.links {
 		at := b.remotes[id]
-		wanted = wanted || at == nil || !at.complete || at.topics.changes > 0
+		wanted = wanted || at == nil || at.version == 0 || at.topics.changes > 0
 	}
 	b.changes.Store(wanted)
 }
@@ -135,9 +150,10 @@ func (b *Broker) Lost(namespace string) {
 	if b.local.changes == 0 {
 		return
 	}
+	now := time.Now()
 	b.local.each(func(at Topic) {
 		if at.Kind == Changes && (namespace == "" || namespace == at.Namespace) {
-			b.deliverLocked(&Message{Namespace: at.Namespace, Kind: Changes})
+			b.deliverLocked(&Message{Namespace: at.Namespace, Kind: Changes, Lost: true}, now)
 		}
 	})
 }
@@ -152,38 +168,49 @@ func (b *Broker) changedLocked(at Topic) {
 	}
 }
 
-// Publish sends a message to all subscribers in the cluster, and returns their number. A client that
-// has subscribed to several matching topics counts for each.
+// Publish sends a message to all subscribers in the cluster. It returns the number of those on the nodes
+// that can be reached. A client that has subscribed to several matching topics counts for each.
 func (b *Broker) Publish(m *Message) (receivers int64) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	receivers = b.deliverLocked(m)
+	now := time.Now()
+	receivers = b.deliverLocked(m, now)
 	var wire *pubsubpb.Message // shared by all links
 	for id, l := range b.links {
-		at := b.remotes[id]
-		if at != nil && at.complete {
-			n := at.receivers(m)
-			if receivers += n; n == 0 {
+		var n int64
+		if at := b.remotes[id]; at != nil && at.version != 0 {
+			if n = at.receivers(m); n == 0 && l.trusts(at, now) {
 				continue
 			}
 		}
-		if wire == nil {
-			wire = &pubsubpb.Message{Topic: wireTopic(m.Namespace, m.Kind, bytes.Clone(m.Channel)), Payload: bytes.Clone(m.Payload)}
+		if !l.down.Load() {
+			receivers += n
 		}
-		l.send(wire)
+		if wire == nil {
+			topic := wireTopic(m.Namespace, m.Kind, bytes.Clone(m.Channel))
+			wire = &pubsubpb.Message{Topic: topic, Payload: bytes.Clone(m.Payload)}
+		}
+		l.send(kept{message: wire, published: now, wanted: n > 0})
 	}
 	return receivers
 }
 
 // deliverLocked passes a message to the subscribers of this node.
-func (b *Broker) deliverLocked(m *Message) (receivers int64) {
-	b.local.matching(m, func(subscribers map[Subscriber]struct{}) {
-		m.Encoded = [2][]byte{}
-		for s := range subscribers {
+func (b *Broker) deliverLocked(m *Message, published time.Time) (receivers int64) {
+	b.local.matching(m, func(subscribers audience) { receivers += subscribers.deliver(m, published) })
+	return receivers
+}
+
+// deliver passes a message to those who had subscribed when it was published. A later subscriber may have
+// had it already: on another node, or on this one before a restart.
+func (a audience) deliver(m *Message, published time.Time) (receivers int64) {
+	m.Encoded = [2][]byte{}
+	for s, since := range a {
+		if !since.After(published) {
 			s.Receive(m)
+			receivers++
 		}
-		receivers += int64(len(subscribers))
-	})
+	}
 	return receivers
 }
 
@@ -191,20 +218,30 @@ func (b *Broker) deliverLocked(m *Message) (receivers int64) {
 func (b *Broker) Receivers(m *Message) (n int64) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	b.local.matching(m, func(subscribers map[Subscriber]struct{}) { n += int64(len(subscribers)) })
-	for _, at := range b.remotes {
-		n += at.receivers(m)
+	b.local.matching(m, func(subscribers audience) { n += int64(len(subscribers)) })
+	for id, at := range b.remotes {
+		if b.reachesLocked(id) {
+			n += at.receivers(m)
+		}
 	}
 	return n
 }
 
-// Subscribers returns the number of subscribers of one topic in the cluster.
+func (b *Broker) reachesLocked(node uint64) bool {
+	l := b.links[node]
+	return l != nil && !l.down.Load()
+}
+
+// Subscribers returns the number of subscribers of one topic on the nodes that can be reached.
 func (b *Broker) Subscribers(at Topic) int64 {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	n := int64(len(b.local.get(at)))
-	for _, r := range b.remotes {
-		n += int64(r.topics.get(at))
+	for id, r := range b.remotes {
+		// A replica of Redis counts while its node is out of reach, because it goes on following.
+		if at.Kind == Replicas || b.reachesLocked(id) {
+			n += int64(r.topics.get(at))
+		}
 	}
 	return n
 }
@@ -221,8 +258,10 @@ func (b *Broker) Topics(namespace string, kind Kind, pattern []byte) []string {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	b.local.each(add)
-	for _, r := range b.remotes {
-		r.topics.each(add)
+	for id, r := range b.remotes {
+		if b.reachesLocked(id) {
+			r.topics.each(add)
+		}
 	}
 	return slices.Sorted(maps.Keys(found))
 }

@@ -1,10 +1,13 @@
 package pubsub
 
 import (
+	"log/slog"
 	"testing"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/keepalive"
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/testkit"
@@ -15,19 +18,31 @@ import (
 type node struct {
 	*Broker
 	Node
+	host   *memnet.Host
 	server *grpc.Server
 }
 
-func start(t *testing.T, host *memnet.Host, id uint64, addr string, older bool) *node {
+// queueBytes is the nodes' Options.QueueBytes.
+const queueBytes = 1 << 20
+
+func start(t *testing.T, host *memnet.Host, id uint64, addr string, older bool, more ...grpc.DialOption) *node {
 	t.Helper()
 	ln, err := host.Listen(addr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	dial := func(addr string) (*grpc.ClientConn, error) { return direct.GRPC(addr, direct.Dial(host.Dial).Option()) }
+	options := append(more, direct.Dial(host.Dial).Option(), // with the times of a data node
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff: backoff.Config{BaseDelay: time.Second / 50, Multiplier: 1.6, MaxDelay: time.Second / 2},
+
+			MinConnectTimeout: 2 * time.Second,
+		}))
+	dial := func(addr string) (*grpc.ClientConn, error) { return direct.GRPC(addr, options...) }
 	n := &node{
-		Broker: New(Options{Node: id, Dial: dial}),
-		Node:   Node{ID: id, Addr: ln.Addr().String()}, server: grpc.NewServer(),
+		Broker: New(Options{Node: id, Dial: dial, QueueBytes: queueBytes, Logger: slog.New(slog.DiscardHandler)}),
+		Node:   Node{ID: id, Addr: ln.Addr().String()}, host: host,
+		server: grpc.NewServer(grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second})),
 	}
 	if !older {
 		n.Register(n.server)
@@ -112,8 +127,8 @@ func (b *Broker) remoteCount() int {
 	return len(b.remotes)
 }
 
-// TestOlderNode checks that a node that doesn't know the service does no harm: nothing waits for it,
-// in time or in memory.
+// TestOlderNode checks that a node that doesn't know the service does no harm: nobody waits for it, and its
+// messages don't stay.
 func TestOlderNode(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		host := memnet.New().Host()
@@ -122,50 +137,25 @@ func TestOlderNode(t *testing.T) {
 		in := make(inbox, 1)
 		a.Subscribe(in, Topic{"ns", Channel, "c"})
 		testkit.Within(t, settleTime, "settling", a.Settle)
-		a.mu.RLock()
-		l := a.links[2]
-		a.mu.RUnlock()
-		testkit.Eventually(t, "the link is closed", func() bool {
-			l.mu.Lock()
-			defer l.mu.Unlock()
-			return !l.mu.open
-		})
 		testkit.Within(t, time.Millisecond, "publishing", func() {
 			for range 100 {
 				publish(a, "m")
 				in.want(t, "m")
 			}
 		})
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		if l.mu.bytes > 0 {
-			t.Errorf("%d bytes wait for the older node", l.mu.bytes)
+		time.Sleep(learnsWithin)
+		if bytes, _ := a.keptFor(old); bytes > 0 || a.Dropped() > 0 {
+			t.Errorf("%d bytes wait for the older node, %d messages count as dropped", bytes, a.Dropped())
 		}
 	})
 }
 
-// TestMissedChanges checks that a subscriber learns that changes of keys found no room to wait for its node.
-func TestMissedChanges(t *testing.T) {
-	testkit.Bubble(t, func(t *testing.T) {
-		host := memnet.New().Host()
-		a, b := start(t, host, 1, "127.0.0.1:0", false), start(t, host, 2, "127.0.0.1:0", false)
-		a.SetNodes([]Node{a.Node, b.Node})
-		b.SetNodes([]Node{a.Node, b.Node})
-		testkit.Eventually(t, "the nodes know each other", func() bool {
-			return !a.ChangesWanted() && !b.ChangesWanted()
-		})
-		in := make(inbox, 1)
-		b.Subscribe(in, Topic{Namespace: "ns", Kind: Changes})
-		b.Settle()
-		a.Publish(&Message{Namespace: "ns", Kind: Changes, Payload: []byte("k")})
-		in.want(t, "k")
-		a.mu.RLock()
-		l := a.links[2]
-		a.mu.RUnlock()
-		l.mu.Lock()
-		l.mu.bytes += maxQueue
-		l.mu.Unlock()
-		a.Publish(&Message{Namespace: "ns", Kind: Changes, Payload: []byte("k")})
-		in.want(t, "")
-	})
+// keptFor returns the bytes of the messages and of the losses that wait for a node.
+func (n *node) keptFor(other *node) (messages, losses int) {
+	n.mu.RLock()
+	defer n.mu.RUnlock()
+	l := n.links[other.ID]
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mu.out.bytes, l.mu.out.lossBytes
 }

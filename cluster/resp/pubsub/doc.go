@@ -12,15 +12,26 @@
 // A client that is told of its subscription only after that gets what is published anywhere from
 // then on. A ping on the stream every two seconds shows which nodes can be reached.
 //
+// The sender numbers its messages, and keeps them until the receiver confirms them (outbox.go). A new
+// stream continues where the receiver is, so a short cut only delays them. If the node stays silent or
+// the queue is full, the sender gives up the oldest messages and remembers their topics. It reports these
+// losses on the stream, and through a third node while the line is cut (losses.go).
+//
+// The sender decides that something is lost, because the receiver can't tell a cut line from a dead node.
+// It would have to disconnect all its subscribers whenever another node dies.
+//
 // # Invariants
 //
-//  1. At most once: nothing is stored or sent again. What waits for a node is lost with the stream.
-//     Only subscribers to the changes of keys (Changes) are told that they may have missed some.
-//  2. The messages that one goroutine publishes reach each subscriber in order. A message of a new
-//     stream is delivered only after the last one of the node's former stream.
-//  3. Publish never waits for a subscriber or a node. At most maxQueue bytes wait for a node; further
-//     messages for it are dropped and counted.
-//  4. Until a node has sent all of its topics, it gets every message.
+//  1. A subscriber gets a message at most once. A message that was kept doesn't reach those who have
+//     subscribed since. Nodes exchange ages instead of times, so their clocks may differ. The age leaves
+//     out the time on the line and in its sockets.
+//  2. The messages that one goroutine publishes reach each subscriber in order. If one is given up, the
+//     subscriber gets Message.Lost before any later one. Only the messages that a node keeps when its
+//     process ends, or that pass to or from release 1.4.0, can vanish without that.
+//  3. Publish never waits for a subscriber or a node. At most Options.QueueBytes and one message are
+//     kept for a node, and maxLossBytes of topics.
+//  4. A node gets every message, unless the sender holds a lease on its topics (lease.go).
+//  5. A node's death, freeze or restart causes no Message.Lost on other nodes, except for Changes.
 //
 // # Concurrency
 //

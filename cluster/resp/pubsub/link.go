@@ -1,12 +1,9 @@
 package pubsub
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/resp/pubsub/pubsubpb"
 )
@@ -24,11 +22,12 @@ const (
 	maxQueue    = 64 << 20 // the default of Options.QueueBytes
 	frameTarget = 1 << 20  // bytes after which a frame takes no further message
 	frameTopics = 4096     // the most topics in a frame
-	overhead    = 128      // bytes that a waiting message costs beyond its content
-	settleTime  = time.Second
 	retryAfter  = 100 * time.Millisecond
 	// pingEvery is the time between two pings, and the time for an answer.
 	pingEvery = 2 * time.Second
+	// patience is the number of pings without an answer after which a node's messages are given up. Pings are
+	// counted instead of time, so that a sender that was frozen gives up nothing when it thaws.
+	patience = 15
 	// retryMisdirected is the pause after the address has led to another process.
 	retryMisdirected = time.Second
 	// retryOlder is the pause after a node has said that it doesn't know the service. When it does,
@@ -46,19 +45,33 @@ type link struct {
 	again chan struct{} // the other node has connected here, so it can be reached
 	// down says that the last stream has failed for lack of a connection, or that a ping got no answer in time.
 	down, pinged atomic.Bool
+	lease        atomic.Pointer[lease] // never nil
+	renewing     atomic.Bool           // a lease was asked for, and the answer hasn't come
 	mu           struct {
 		sync.Mutex
-		open      bool // messages may wait: there is a stream, or an attempt to open one
-		messages  []*pubsubpb.Message
-		bytes     int
-		changed   map[Topic]struct{} // topics to report
-		missed    map[string]bool    // namespaces whose Changes found no room to wait
-		announced uint64             // the latest version that was sent
-		known     uint64             // the latest version that the node has
-		behind    bool               // the node failed or was slow, so that nobody waits for it
-		progress  chan struct{}      // closed when known or behind changes
+		out       outbox
+		peer      peer
+		silent    int                        // pings since the node's last sign of life
+		asking    bool                       // the next frame with a version asks for a lease
+		reports   map[route]*pubsubpb.Report // to be sent
+		changed   map[Topic]struct{}         // topics to report; nil without a stream
+		announced uint64                     // the latest version that was sent
+		known     uint64                     // the latest version that the node has
+		behind    bool                       // the node failed or was slow, so that nobody waits for it
+		granted   time.Time                  // when the lease that the node holds has surely ended
+		unheard   uint64                     // a version that Settle gave up on while Changes had subscribers
+		progress  chan struct{}              // closed when the node answers, or behind changes
 	}
 }
+
+// peer is what the first answer on a stream has shown about the other node.
+type peer uint8
+
+const (
+	unanswered peer = iota // messages wait, because the answer says where to continue
+	forgetful              // release 1.4.0 confirms no messages, so none may be sent twice
+	confirming
+)
 
 // SetNodes replaces the other nodes of the cluster. It may contain this node.
 func (b *Broker) SetNodes(nodes []Node) {
@@ -70,15 +83,18 @@ func (b *Broker) SetNodes(nodes []Node) {
 			wanted[n.ID] = n
 		}
 	}
-	for id, l := range b.links {
-		if wanted[id] != l.node {
+	former := b.links
+	b.links = make(map[uint64]*link, len(wanted))
+	for id, l := range former {
+		if wanted[id] == l.node {
+			b.links[id] = l
+		} else {
 			l.stop()
-			delete(b.links, id)
 		}
 	}
 	for id, n := range wanted {
 		if b.links[id] == nil && b.ctx.Err() == nil {
-			b.connectLocked(n)
+			b.connectLocked(n, former[id])
 		}
 	}
 	b.countChangesLocked()
@@ -97,38 +113,35 @@ func (b *Broker) Unreachable() map[uint64]bool {
 	return down
 }
 
-func (b *Broker) connectLocked(n Node) {
+// connectLocked starts a link. If the node had another address, the link takes over the messages of former.
+func (b *Broker) connectLocked(n Node, former *link) {
 	conn, err := b.opt.Dial(n.Addr)
 	if err != nil {
 		b.opt.Logger.Warn("a node has an invalid address, so it gets no published messages", "node", n.ID, "address", n.Addr, "error", err)
 		return
 	}
 	l := &link{b: b, node: n, conn: conn, kick: make(chan struct{}, 1), again: make(chan struct{}, 1)}
-	l.mu.open, l.mu.progress, l.mu.missed = true, make(chan struct{}), make(map[string]bool)
+	l.lease.Store(new(lease))
+	l.mu.out, l.mu.progress = newOutbox(), make(chan struct{})
+	l.mu.reports = make(map[route]*pubsubpb.Report)
+	if former != nil {
+		former.progress(func() { l.mu.out, former.mu.out = former.mu.out, l.mu.out })
+		l.mu.out.rewind()
+	}
 	ctx, stop := context.WithCancel(direct.ToNode(b.ctx, n.ID))
 	l.stop = stop
 	b.links[n.ID] = l
 	b.group.Go(func() { l.run(ctx) })
+	b.group.Go(func() { l.watch(ctx) })
 }
 
-// send queues a message, or drops it if the node can't be reached or too many wait.
-func (l *link) send(m *pubsubpb.Message) {
-	size := len(m.Topic.Name) + len(m.Payload) + overhead
+// send queues a message.
+func (l *link) send(m kept) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch {
-	case !l.mu.open:
-		return
-	case l.mu.bytes > 0 && l.mu.bytes+size > cmp.Or(l.b.opt.QueueBytes, maxQueue):
-		l.b.dropped.Add(1)
-		if Kind(m.Topic.Kind) == Changes {
-			l.mu.missed[m.Topic.Namespace] = true
-			wakeup.Send(l.kick)
-		}
-		return
+	if dropped := l.mu.out.add(m, l.b.opt.QueueBytes); dropped > 0 {
+		l.b.dropped.Add(dropped)
 	}
-	l.mu.messages = append(l.mu.messages, m)
-	l.mu.bytes += size
 	wakeup.Send(l.kick)
 }
 
@@ -162,9 +175,6 @@ func (l *link) run(ctx context.Context) {
 		case <-ctx.Done():
 		}
 		retry.Stop()
-		l.mu.Lock()
-		l.mu.open = true
-		l.mu.Unlock()
 	}
 }
 
@@ -177,37 +187,61 @@ func (l *link) stream(ctx context.Context) error {
 		return err
 	}
 	l.begin()
-	l.pinged.Store(false)
-	pings := time.NewTicker(pingEvery)
-	defer pings.Stop()
-	ended := make(chan error, 1)
-	go func() { ended <- l.receive(stream) }()
+	var answers error
+	ended := make(chan struct{})
+	go func() { answers = l.receive(stream); close(ended) }()
+	// A late answer must not count for the next stream.
+	defer func() { cancel(); <-ended }()
 	for {
 		for f := l.nextFrame(); f != nil; f = l.nextFrame() {
 			if err := stream.Send(f); errors.Is(err, io.EOF) {
-				return <-ended // the reason why the node has ended the stream
+				<-ended
+				return answers // the reason why the node has ended the stream
 			} else if err != nil {
 				return err
 			}
 		}
 		select {
 		case <-l.kick:
-		case <-pings.C:
-			l.ping()
-		case err := <-ended:
-			return err
+		case <-ended:
+			return answers
+		}
+	}
+}
+
+// watch pings the node until ctx ends, and reports the messages that are lost while it is silent.
+func (l *link) watch(ctx context.Context) {
+	for turn := 0; wait.For(ctx, pingEvery) == nil; turn++ {
+		if report := l.ping(); report != nil {
+			l.b.sendAround(report, turn)
 		}
 	}
 }
 
 // ping announces the version again, which the node answers. gRPC's keepalive needs 15 s to find a silent line.
-func (l *link) ping() {
-	if l.pinged.Swap(true) {
-		l.down.Store(true)
-	}
+// If the node is silent, ping returns the losses that it may not know of.
+func (l *link) ping() *pubsubpb.Report {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.mu.changed != nil && l.pinged.Swap(true) {
+		l.down.Store(true)
+	}
+	l.askLocked()
+	if l.mu.silent++; l.mu.silent > patience {
+		l.b.dropped.Add(l.mu.out.giveUpAll())
+	}
+	if l.mu.silent == 1 || len(l.mu.out.losses) == 0 {
+		return nil
+	}
+	return &pubsubpb.Report{
+		From: l.b.opt.Node, To: l.node.ID, Series: l.mu.out.series, Losses: l.mu.out.lostAfter(0, time.Now()),
+	}
+}
+
+// askLocked makes the next frame one that the node answers.
+func (l *link) askLocked() {
 	l.mu.announced = 0
+	wakeup.Send(l.kick)
 }
 
 // begin marks all topics as changed, because the node forgets them with each stream.
@@ -216,51 +250,65 @@ func (l *link) begin() {
 	defer l.b.mu.RUnlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.pinged.Store(false)
+	l.renewing.Store(false)
 	l.mu.changed, l.mu.announced = make(map[Topic]struct{}), 0
 	l.b.local.each(func(at Topic) { l.mu.changed[at] = struct{}{} })
 }
 
-// nextFrame removes what waits and returns it as one frame, or nil if nothing does.
+// nextFrame returns what waits as one frame, or nil if nothing does.
 func (l *link) nextFrame() *pubsubpb.Frame {
 	l.b.mu.RLock()
 	defer l.b.mu.RUnlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	f := &pubsubpb.Frame{Node: l.b.opt.Node}
+	f := &pubsubpb.Frame{Node: l.b.opt.Node, Series: l.mu.out.series}
+	l.addMessagesLocked(f)
+	l.addInterestsLocked(f)
+	for at, report := range l.mu.reports {
+		f.Reports = append(f.Reports, report)
+		delete(l.mu.reports, at)
+		break // all together might exceed the size of a frame
+	}
+	if f.Last == 0 && len(f.Interests) == 0 && f.Version == 0 && len(f.Reports) == 0 {
+		return nil
+	}
+	return f
+}
+
+func (l *link) addMessagesLocked(f *pubsubpb.Frame) {
+	if l.mu.peer == unanswered {
+		return
+	}
+	out := &l.mu.out
+	out.fill(f, time.Now())
+	if l.mu.peer == forgetful {
+		out.confirm(out.sent)
+		f.Messages, f.Losses = append(f.Messages, asChanges(f.Losses)...), nil
+	} else if out.unasked > l.b.opt.QueueBytes/16 { // only an answer frees the room
+		out.unasked, l.mu.announced = 0, 0
+	}
+}
+
+func (l *link) addInterestsLocked(f *pubsubpb.Frame) {
 	for at := range l.mu.changed {
 		if len(f.Interests) == frameTopics {
-			break
+			return
 		}
 		delete(l.mu.changed, at)
 		f.Interests = append(f.Interests, &pubsubpb.Interest{
 			Topic: wireTopic(at.Namespace, at.Kind, []byte(at.Name)), Subscribers: uint32(len(l.b.local.get(at))),
 		})
 	}
-	if len(l.mu.changed) == 0 && l.mu.announced != l.b.version {
+	if l.mu.announced != l.b.version {
 		f.Version, l.mu.announced = l.b.version, l.b.version
+		if l.mu.asking {
+			f.Asked, l.mu.asking = l.b.clock(), false
+		}
 	}
-	n, size := 0, 0
-	for ; n < len(l.mu.messages) && size < frameTarget; n++ {
-		size += len(l.mu.messages[n].Topic.Name) + len(l.mu.messages[n].Payload) + overhead
-	}
-	f.Messages = l.mu.messages[:n:n]
-	for namespace := range l.mu.missed {
-		f.Messages = append(f.Messages, &pubsubpb.Message{Topic: wireTopic(namespace, Changes, nil)})
-	}
-	clear(l.mu.missed)
-	l.mu.messages = l.mu.messages[n:]
-	l.mu.bytes -= size
-	if len(f.Messages) == 0 && len(f.Interests) == 0 && f.Version == 0 {
-		return nil
-	}
-	return f
 }
 
-func wireTopic(namespace string, kind Kind, name []byte) *pubsubpb.Topic {
-	return &pubsubpb.Topic{Namespace: namespace, Kind: uint32(kind), Name: name}
-}
-
-// receive notes which version the node has.
+// receive takes the node's answers until the stream ends.
 func (l *link) receive(stream grpc.BidiStreamingClient[pubsubpb.Frame, pubsubpb.Known]) error {
 	for {
 		k, err := stream.Recv()
@@ -269,8 +317,36 @@ func (l *link) receive(stream grpc.BidiStreamingClient[pubsubpb.Frame, pubsubpb.
 		}
 		l.pinged.Store(false)
 		l.down.Store(false)
-		l.progress(func() { l.mu.known, l.mu.behind = k.Version, false })
+		l.takeLease(k)
+		caughtUp := false
+		l.progress(func() {
+			l.confirmLocked(k)
+			l.mu.known, l.mu.behind, l.mu.silent = k.Version, false, 0
+			if caughtUp = l.mu.unheard != 0 && l.mu.unheard <= k.Version; caughtUp {
+				l.mu.unheard = 0
+			}
+		})
+		if caughtUp {
+			l.b.Lost("") // a node publishes no Changes while it knows of no subscriber
+		}
 	}
+}
+
+// confirmLocked frees the messages that the node has. After a stream's first answer the others are sent.
+func (l *link) confirmLocked(k *pubsubpb.Known) {
+	out := &l.mu.out
+	if k.Series == out.series {
+		out.confirm(k.Received)
+	}
+	if l.mu.peer != unanswered {
+		return
+	}
+	if l.mu.peer = confirming; k.Series == 0 {
+		// This node can't tell a message's age, so it would deliver old ones to new subscribers.
+		l.mu.peer = forgetful
+		l.b.dropped.Add(out.giveUpBefore(time.Now().Add(-settleTime)))
+	}
+	wakeup.Send(l.kick)
 }
 
 // progress changes the state that await looks at.
@@ -282,51 +358,24 @@ func (l *link) progress(change func()) {
 	l.mu.progress = make(chan struct{})
 }
 
-// fail drops what waits after the stream has ended.
+// fail notes that the stream has ended.
 func (l *link) fail(err error) {
-	first, lost := false, 0
+	first := false
 	l.progress(func() {
-		first, lost = !l.mu.behind, len(l.mu.messages)
-		l.mu.open, l.mu.behind, l.mu.changed, l.mu.known = false, true, nil, 0
-		l.mu.messages, l.mu.bytes = nil, 0
+		first = !l.mu.behind
+		l.mu.peer, l.mu.behind, l.mu.changed, l.mu.known = unanswered, true, nil, 0
+		l.mu.out.rewind()
+		clear(l.mu.reports)
 	})
-	l.b.dropped.Add(uint64(lost))
 	if first && l.b.ctx.Err() == nil {
 		l.b.opt.Logger.Warn("a node can't get published messages", "node", l.node.ID, "address", l.node.Addr, "error", err)
 	}
 }
 
-// Settle waits until the other nodes know all subscriptions made before. It doesn't wait for nodes
-// that are slow or can't be reached.
-func (b *Broker) Settle() {
-	b.mu.RLock()
-	version, links := b.version, slices.AppendSeq(make([]*link, 0, len(b.links)), maps.Values(b.links))
-	b.mu.RUnlock()
-	if len(links) == 0 {
-		return
-	}
-	late := time.NewTimer(settleTime)
-	defer late.Stop()
-	for _, l := range links {
-		l.await(version, late.C)
-	}
-}
-
-func (l *link) await(version uint64, late <-chan time.Time) {
-	for {
-		l.mu.Lock()
-		done, progress := l.mu.known >= version || l.mu.behind, l.mu.progress
-		l.mu.Unlock()
-		if done {
-			return
-		}
-		select {
-		case <-progress:
-		case <-late:
-			l.progress(func() { l.mu.behind = true })
-			return
-		case <-l.b.ctx.Done():
-			return
-		}
-	}
+// greet notes that the node has connected here, so it is probably back.
+func (l *link) greet() {
+	l.mu.Lock()
+	l.mu.silent = 0
+	l.mu.Unlock()
+	wakeup.Send(l.again)
 }

@@ -1,18 +1,27 @@
 package pubsub
 
 import (
+	"sync/atomic"
+	"time"
+
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/zankv/zankv/cdc/base/wakeup"
 	"github.com/zankv/zankv/cluster/resp/pubsub/pubsubpb"
 )
 
 // remote is what another node has reported on its current stream.
 type remote struct {
-	topics   table[uint32] // numbers of subscribers
-	complete bool          // it has reported all of its topics
+	topics  table[uint32] // numbers of subscribers
+	version uint64        // of topics; 0 until the node has reported all of them
+	intake  *intake
+}
+
+// intake is how far this node has come in another node's series of messages. It outlasts their streams.
+type intake struct {
+	series   uint64 // 0 for release 1.4.0
+	received atomic.Uint64
 }
 
 // receivers returns the number of the node's subscribers that get a message.
@@ -40,15 +49,19 @@ func (s *service) Connect(stream grpc.BidiStreamingServer[pubsubpb.Frame, pubsub
 		return err
 	}
 	from, r := f.Node, &remote{topics: newTable[uint32]()}
-	s.b.connected(from, r)
+	s.b.connected(from, f.Series, r)
 	defer s.b.disconnected(from, r)
-	s.b.Lost("") // what the node has published since its last stream
+	s.b.Lost("") // the node may have restarted before it sent its last messages
 	for ; err == nil; f, err = stream.Recv() {
 		if !s.b.apply(from, r, f) {
 			return errReplaced
 		}
 		if f.Version != 0 {
-			if err := stream.Send(&pubsubpb.Known{Version: f.Version}); err != nil {
+			k := &pubsubpb.Known{Version: f.Version, Series: r.intake.series, Received: r.intake.received.Load()}
+			if k.Asked = f.Asked; f.Asked != 0 {
+				k.Interests = s.b.grantLease(from)
+			}
+			if err := stream.Send(k); err != nil {
 				return err
 			}
 		}
@@ -57,16 +70,16 @@ func (s *service) Connect(stream grpc.BidiStreamingServer[pubsubpb.Frame, pubsub
 }
 
 // connected makes r the state of a node. Its former stream delivers nothing more.
-func (b *Broker) connected(from uint64, r *remote) {
+func (b *Broker) connected(from, series uint64, r *remote) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.remotes[from] = r
+	if r.intake = b.intakes[from]; r.intake == nil || r.intake.series != series {
+		r.intake = &intake{series: series}
+	}
+	b.remotes[from], b.intakes[from] = r, r.intake
 	b.countChangesLocked()
 	if l := b.links[from]; l != nil {
-		l.mu.Lock()
-		l.mu.open = true
-		l.mu.Unlock()
-		wakeup.Send(l.again)
+		l.greet()
 	}
 }
 
@@ -89,9 +102,22 @@ func (b *Broker) apply(from uint64, r *remote, f *pubsubpb.Frame) bool {
 	if b.remotes[from] != r {
 		return false
 	}
-	for _, m := range f.Messages {
-		t := m.GetTopic()
-		b.deliverLocked(&Message{Namespace: t.GetNamespace(), Kind: Kind(t.GetKind()), Channel: t.GetName(), Payload: m.Payload})
+	now := time.Now()
+	b.tellLossesLocked(from, f.Losses, 0, now)
+	for i, m := range f.Messages {
+		t, published := m.GetTopic(), now
+		if i < len(f.Ages) {
+			published = before(now, f.Ages[i])
+		}
+		b.deliverLocked(&Message{
+			Namespace: t.GetNamespace(), Kind: Kind(t.GetKind()), Channel: t.GetName(), Payload: m.Payload,
+		}, published)
+	}
+	if f.Last != 0 {
+		r.intake.received.Store(f.Last)
+	}
+	for _, report := range f.Reports {
+		b.takeReportLocked(report, now)
 	}
 	return true
 }
@@ -100,13 +126,13 @@ func (b *Broker) learn(r *remote, f *pubsubpb.Frame) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, i := range f.Interests {
-		at := Topic{i.GetTopic().GetNamespace(), Kind(i.GetTopic().GetKind()), string(i.GetTopic().GetName())}
+		at := topicOf(i.GetTopic())
 		if i.Subscribers > 0 {
 			r.topics.set(at, i.Subscribers)
 		} else {
 			r.topics.remove(at)
 		}
 	}
-	r.complete = r.complete || f.Version != 0
+	r.version = max(r.version, f.Version)
 	b.countChangesLocked()
 }

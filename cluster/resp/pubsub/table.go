@@ -1,11 +1,15 @@
 package pubsub
 
-import "github.com/zankv/zankv/cdc/event/glob"
+import (
+	"github.com/zankv/zankv/cdc/event/glob"
+	"github.com/zankv/zankv/cluster/resp/pubsub/pubsubpb"
+)
 
 // Kind is the kind of a topic. The numbers are those of pubsub.proto.
 type Kind uint8
 
 const (
+	anyKind Kind = 0 // in a loss, all topics of a namespace
 	Channel Kind = 1
 	Pattern Kind = 2 // all channels that match a glob-style pattern
 	Shard   Kind = 3 // a shard channel, which no pattern matches
@@ -22,6 +26,14 @@ type Topic struct {
 	Namespace string
 	Kind      Kind
 	Name      string
+}
+
+func wireTopic(namespace string, kind Kind, name []byte) *pubsubpb.Topic {
+	return &pubsubpb.Topic{Namespace: namespace, Kind: uint32(kind), Name: name}
+}
+
+func topicOf(t *pubsubpb.Topic) Topic {
+	return Topic{t.GetNamespace(), Kind(t.GetKind()), string(t.GetName())}
 }
 
 // table holds a value for each topic.

@@ -29,8 +29,21 @@ type Frame struct {
 	Node      uint64      `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
 	Interests []*Interest `protobuf:"bytes,2,rep,name=interests,proto3" json:"interests,omitempty"`
 	// version isn't 0 if the receiver has all of the sender's interests with this frame.
-	Version       uint64     `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
-	Messages      []*Message `protobuf:"bytes,4,rep,name=messages,proto3" json:"messages,omitempty"`
+	Version  uint64     `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	Messages []*Message `protobuf:"bytes,4,rep,name=messages,proto3" json:"messages,omitempty"`
+	// series names the sender's numbering of the messages for this receiver. No restart repeats it.
+	// It is needed only in the first frame.
+	Series uint64 `protobuf:"fixed64,5,opt,name=series,proto3" json:"series,omitempty"`
+	// last isn't 0 if the frame has messages or losses. With it, the receiver has each message up to
+	// this number, or knows of its loss.
+	Last uint64 `protobuf:"varint,6,opt,name=last,proto3" json:"last,omitempty"`
+	// ages has the milliseconds since each of messages was published.
+	Ages []uint64 `protobuf:"varint,7,rep,packed,name=ages,proto3" json:"ages,omitempty"`
+	// losses precede the messages.
+	Losses []*Loss `protobuf:"bytes,8,rep,name=losses,proto3" json:"losses,omitempty"`
+	// asked isn't 0 if the sender wants a lease. It is a reading of the sender's clock, and comes with a version.
+	Asked         int64     `protobuf:"varint,9,opt,name=asked,proto3" json:"asked,omitempty"`
+	Reports       []*Report `protobuf:"bytes,10,rep,name=reports,proto3" json:"reports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -93,6 +106,180 @@ func (x *Frame) GetMessages() []*Message {
 	return nil
 }
 
+func (x *Frame) GetSeries() uint64 {
+	if x != nil {
+		return x.Series
+	}
+	return 0
+}
+
+func (x *Frame) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+func (x *Frame) GetAges() []uint64 {
+	if x != nil {
+		return x.Ages
+	}
+	return nil
+}
+
+func (x *Frame) GetLosses() []*Loss {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
+}
+
+func (x *Frame) GetAsked() int64 {
+	if x != nil {
+		return x.Asked
+	}
+	return 0
+}
+
+func (x *Frame) GetReports() []*Report {
+	if x != nil {
+		return x.Reports
+	}
+	return nil
+}
+
+// Loss says that the sender has given up messages.
+type Loss struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// topic has the kind 0 if it stands for all topics of its namespace.
+	Topic *Topic `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// number and age, in milliseconds, are those of the newest message.
+	Number        uint64 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	Age           uint64 `protobuf:"varint,3,opt,name=age,proto3" json:"age,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Loss) Reset() {
+	*x = Loss{}
+	mi := &file_pubsub_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Loss) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Loss) ProtoMessage() {}
+
+func (x *Loss) ProtoReflect() protoreflect.Message {
+	mi := &file_pubsub_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Loss.ProtoReflect.Descriptor instead.
+func (*Loss) Descriptor() ([]byte, []int) {
+	return file_pubsub_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Loss) GetTopic() *Topic {
+	if x != nil {
+		return x.Topic
+	}
+	return nil
+}
+
+func (x *Loss) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Loss) GetAge() uint64 {
+	if x != nil {
+		return x.Age
+	}
+	return 0
+}
+
+// Report carries losses through a third node, while the line between the two is cut.
+type Report struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
+	To            uint64                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
+	Series        uint64                 `protobuf:"fixed64,3,opt,name=series,proto3" json:"series,omitempty"`
+	Losses        []*Loss                `protobuf:"bytes,4,rep,name=losses,proto3" json:"losses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Report) Reset() {
+	*x = Report{}
+	mi := &file_pubsub_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Report) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Report) ProtoMessage() {}
+
+func (x *Report) ProtoReflect() protoreflect.Message {
+	mi := &file_pubsub_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Report.ProtoReflect.Descriptor instead.
+func (*Report) Descriptor() ([]byte, []int) {
+	return file_pubsub_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Report) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *Report) GetTo() uint64 {
+	if x != nil {
+		return x.To
+	}
+	return 0
+}
+
+func (x *Report) GetSeries() uint64 {
+	if x != nil {
+		return x.Series
+	}
+	return 0
+}
+
+func (x *Report) GetLosses() []*Loss {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
+}
+
 // Interest is the number of subscribers that a topic has at the sender.
 type Interest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -104,7 +291,7 @@ type Interest struct {
 
 func (x *Interest) Reset() {
 	*x = Interest{}
-	mi := &file_pubsub_proto_msgTypes[1]
+	mi := &file_pubsub_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -116,7 +303,7 @@ func (x *Interest) String() string {
 func (*Interest) ProtoMessage() {}
 
 func (x *Interest) ProtoReflect() protoreflect.Message {
-	mi := &file_pubsub_proto_msgTypes[1]
+	mi := &file_pubsub_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -129,7 +316,7 @@ func (x *Interest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Interest.ProtoReflect.Descriptor instead.
 func (*Interest) Descriptor() ([]byte, []int) {
-	return file_pubsub_proto_rawDescGZIP(), []int{1}
+	return file_pubsub_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Interest) GetTopic() *Topic {
@@ -159,7 +346,7 @@ type Topic struct {
 
 func (x *Topic) Reset() {
 	*x = Topic{}
-	mi := &file_pubsub_proto_msgTypes[2]
+	mi := &file_pubsub_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -171,7 +358,7 @@ func (x *Topic) String() string {
 func (*Topic) ProtoMessage() {}
 
 func (x *Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_pubsub_proto_msgTypes[2]
+	mi := &file_pubsub_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -184,7 +371,7 @@ func (x *Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Topic.ProtoReflect.Descriptor instead.
 func (*Topic) Descriptor() ([]byte, []int) {
-	return file_pubsub_proto_rawDescGZIP(), []int{2}
+	return file_pubsub_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Topic) GetNamespace() string {
@@ -218,7 +405,7 @@ type Message struct {
 
 func (x *Message) Reset() {
 	*x = Message{}
-	mi := &file_pubsub_proto_msgTypes[3]
+	mi := &file_pubsub_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -230,7 +417,7 @@ func (x *Message) String() string {
 func (*Message) ProtoMessage() {}
 
 func (x *Message) ProtoReflect() protoreflect.Message {
-	mi := &file_pubsub_proto_msgTypes[3]
+	mi := &file_pubsub_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -243,7 +430,7 @@ func (x *Message) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Message.ProtoReflect.Descriptor instead.
 func (*Message) Descriptor() ([]byte, []int) {
-	return file_pubsub_proto_rawDescGZIP(), []int{3}
+	return file_pubsub_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Message) GetTopic() *Topic {
@@ -262,15 +449,22 @@ func (x *Message) GetPayload() []byte {
 
 // Known answers a frame with a version.
 type Known struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Version uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	// series repeats the stream's. received is the highest Frame.last of that series, on any stream.
+	Series   uint64 `protobuf:"fixed64,2,opt,name=series,proto3" json:"series,omitempty"`
+	Received uint64 `protobuf:"varint,3,opt,name=received,proto3" json:"received,omitempty"`
+	// asked repeats the frame's. interests isn't 0 if the lease is granted: it is the current version of
+	// the interests of the node that answers.
+	Asked         int64  `protobuf:"varint,4,opt,name=asked,proto3" json:"asked,omitempty"`
+	Interests     uint64 `protobuf:"varint,5,opt,name=interests,proto3" json:"interests,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Known) Reset() {
 	*x = Known{}
-	mi := &file_pubsub_proto_msgTypes[4]
+	mi := &file_pubsub_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -282,7 +476,7 @@ func (x *Known) String() string {
 func (*Known) ProtoMessage() {}
 
 func (x *Known) ProtoReflect() protoreflect.Message {
-	mi := &file_pubsub_proto_msgTypes[4]
+	mi := &file_pubsub_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -295,7 +489,7 @@ func (x *Known) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Known.ProtoReflect.Descriptor instead.
 func (*Known) Descriptor() ([]byte, []int) {
-	return file_pubsub_proto_rawDescGZIP(), []int{4}
+	return file_pubsub_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Known) GetVersion() uint64 {
@@ -305,16 +499,60 @@ func (x *Known) GetVersion() uint64 {
 	return 0
 }
 
+func (x *Known) GetSeries() uint64 {
+	if x != nil {
+		return x.Series
+	}
+	return 0
+}
+
+func (x *Known) GetReceived() uint64 {
+	if x != nil {
+		return x.Received
+	}
+	return 0
+}
+
+func (x *Known) GetAsked() int64 {
+	if x != nil {
+		return x.Asked
+	}
+	return 0
+}
+
+func (x *Known) GetInterests() uint64 {
+	if x != nil {
+		return x.Interests
+	}
+	return 0
+}
+
 var File_pubsub_proto protoreflect.FileDescriptor
 
 const file_pubsub_proto_rawDesc = "" +
 	"\n" +
-	"\fpubsub.proto\x12\x0fzankv.pubsub.v1\"\xa4\x01\n" +
+	"\fpubsub.proto\x12\x0fzankv.pubsub.v1\"\xdc\x02\n" +
 	"\x05Frame\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x127\n" +
 	"\tinterests\x18\x02 \x03(\v2\x19.zankv.pubsub.v1.InterestR\tinterests\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x124\n" +
-	"\bmessages\x18\x04 \x03(\v2\x18.zankv.pubsub.v1.MessageR\bmessages\"Z\n" +
+	"\bmessages\x18\x04 \x03(\v2\x18.zankv.pubsub.v1.MessageR\bmessages\x12\x16\n" +
+	"\x06series\x18\x05 \x01(\x06R\x06series\x12\x12\n" +
+	"\x04last\x18\x06 \x01(\x04R\x04last\x12\x12\n" +
+	"\x04ages\x18\a \x03(\x04R\x04ages\x12-\n" +
+	"\x06losses\x18\b \x03(\v2\x15.zankv.pubsub.v1.LossR\x06losses\x12\x14\n" +
+	"\x05asked\x18\t \x01(\x03R\x05asked\x121\n" +
+	"\areports\x18\n" +
+	" \x03(\v2\x17.zankv.pubsub.v1.ReportR\areports\"^\n" +
+	"\x04Loss\x12,\n" +
+	"\x05topic\x18\x01 \x01(\v2\x16.zankv.pubsub.v1.TopicR\x05topic\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x10\n" +
+	"\x03age\x18\x03 \x01(\x04R\x03age\"s\n" +
+	"\x06Report\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x16\n" +
+	"\x06series\x18\x03 \x01(\x06R\x06series\x12-\n" +
+	"\x06losses\x18\x04 \x03(\v2\x15.zankv.pubsub.v1.LossR\x06losses\"Z\n" +
 	"\bInterest\x12,\n" +
 	"\x05topic\x18\x01 \x01(\v2\x16.zankv.pubsub.v1.TopicR\x05topic\x12 \n" +
 	"\vsubscribers\x18\x02 \x01(\rR\vsubscribers\"M\n" +
@@ -324,9 +562,13 @@ const file_pubsub_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\fR\x04name\"Q\n" +
 	"\aMessage\x12,\n" +
 	"\x05topic\x18\x01 \x01(\v2\x16.zankv.pubsub.v1.TopicR\x05topic\x12\x18\n" +
-	"\apayload\x18\x02 \x01(\fR\apayload\"!\n" +
+	"\apayload\x18\x02 \x01(\fR\apayload\"\x89\x01\n" +
 	"\x05Known\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\x04R\aversion2G\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
+	"\x06series\x18\x02 \x01(\x06R\x06series\x12\x1a\n" +
+	"\breceived\x18\x03 \x01(\x04R\breceived\x12\x14\n" +
+	"\x05asked\x18\x04 \x01(\x03R\x05asked\x12\x1c\n" +
+	"\tinterests\x18\x05 \x01(\x04R\tinterests2G\n" +
 	"\x06PubSub\x12=\n" +
 	"\aConnect\x12\x16.zankv.pubsub.v1.Frame\x1a\x16.zankv.pubsub.v1.Known(\x010\x01B5Z3github.com/zankv/zankv/cluster/resp/pubsub/pubsubpbb\x06proto3"
 
@@ -342,26 +584,32 @@ func file_pubsub_proto_rawDescGZIP() []byte {
 	return file_pubsub_proto_rawDescData
 }
 
-var file_pubsub_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_pubsub_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_pubsub_proto_goTypes = []any{
 	(*Frame)(nil),    // 0: zankv.pubsub.v1.Frame
-	(*Interest)(nil), // 1: zankv.pubsub.v1.Interest
-	(*Topic)(nil),    // 2: zankv.pubsub.v1.Topic
-	(*Message)(nil),  // 3: zankv.pubsub.v1.Message
-	(*Known)(nil),    // 4: zankv.pubsub.v1.Known
+	(*Loss)(nil),     // 1: zankv.pubsub.v1.Loss
+	(*Report)(nil),   // 2: zankv.pubsub.v1.Report
+	(*Interest)(nil), // 3: zankv.pubsub.v1.Interest
+	(*Topic)(nil),    // 4: zankv.pubsub.v1.Topic
+	(*Message)(nil),  // 5: zankv.pubsub.v1.Message
+	(*Known)(nil),    // 6: zankv.pubsub.v1.Known
 }
 var file_pubsub_proto_depIdxs = []int32{
-	1, // 0: zankv.pubsub.v1.Frame.interests:type_name -> zankv.pubsub.v1.Interest
-	3, // 1: zankv.pubsub.v1.Frame.messages:type_name -> zankv.pubsub.v1.Message
-	2, // 2: zankv.pubsub.v1.Interest.topic:type_name -> zankv.pubsub.v1.Topic
-	2, // 3: zankv.pubsub.v1.Message.topic:type_name -> zankv.pubsub.v1.Topic
-	0, // 4: zankv.pubsub.v1.PubSub.Connect:input_type -> zankv.pubsub.v1.Frame
-	4, // 5: zankv.pubsub.v1.PubSub.Connect:output_type -> zankv.pubsub.v1.Known
-	5, // [5:6] is the sub-list for method output_type
-	4, // [4:5] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	3, // 0: zankv.pubsub.v1.Frame.interests:type_name -> zankv.pubsub.v1.Interest
+	5, // 1: zankv.pubsub.v1.Frame.messages:type_name -> zankv.pubsub.v1.Message
+	1, // 2: zankv.pubsub.v1.Frame.losses:type_name -> zankv.pubsub.v1.Loss
+	2, // 3: zankv.pubsub.v1.Frame.reports:type_name -> zankv.pubsub.v1.Report
+	4, // 4: zankv.pubsub.v1.Loss.topic:type_name -> zankv.pubsub.v1.Topic
+	1, // 5: zankv.pubsub.v1.Report.losses:type_name -> zankv.pubsub.v1.Loss
+	4, // 6: zankv.pubsub.v1.Interest.topic:type_name -> zankv.pubsub.v1.Topic
+	4, // 7: zankv.pubsub.v1.Message.topic:type_name -> zankv.pubsub.v1.Topic
+	0, // 8: zankv.pubsub.v1.PubSub.Connect:input_type -> zankv.pubsub.v1.Frame
+	6, // 9: zankv.pubsub.v1.PubSub.Connect:output_type -> zankv.pubsub.v1.Known
+	9, // [9:10] is the sub-list for method output_type
+	8, // [8:9] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_pubsub_proto_init() }
@@ -375,7 +623,7 @@ func file_pubsub_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pubsub_proto_rawDesc), len(file_pubsub_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
