@@ -172,8 +172,9 @@ func runNode(c *cli.Context) (err error) {
 		Limits: conf.LimitsWithin(shared.Parts), MaxScanJobs: conf.MaxScanJob, DiskReserveBytes: conf.DiskReserveBytes, SyncerOnly: conf.SyncerWriteOnly, StartClosed: conf.StartClosed || c.Bool("start-closed"),
 		Replication: conf.Replication(), ClockOffset: offset, OperatorToken: token,
 		DistrustLoopback: conf.DistrustsLoopback(),
-		Allow:            allow, HandOver: time.Duration(conf.StopSeconds) * time.Second / 2, LeaderReturn: time.Duration(conf.LeaderReturnSeconds) * time.Second,
-		Snapshots: datanode.Snapshots{KiBPerSecond: conf.RsyncLimit, RsyncModule: conf.Module(), RsyncPort: conf.DataRsyncPort},
+		Allow:            allow, HandOver: time.Duration(conf.StopSeconds) * time.Second / 2,
+		LeaderReturn: leaderReturn(conf),
+		Snapshots:    datanode.Snapshots{KiBPerSecond: conf.RsyncLimit, RsyncModule: conf.Module(), RsyncPort: conf.DataRsyncPort},
 		Scrub: scrub.Settings{
 			Off: conf.ScrubSeconds == 0, Period: time.Duration(conf.ScrubSeconds) * time.Second,
 			BytesPerSecond: conf.ScrubBytesPerSecond,
@@ -225,4 +226,12 @@ func opener(shared *rocks.Shared, conf *config.Config) func(string) (engine.Engi
 		}
 		return e, nil
 	}
+}
+
+// leaderReturn returns the datanode.Options.LeaderReturn of a configuration.
+func leaderReturn(conf *config.Config) time.Duration {
+	if conf.LeaderReturnSeconds == nil {
+		return datanode.ReturnInWaves
+	}
+	return time.Duration(*conf.LeaderReturnSeconds) * time.Second
 }

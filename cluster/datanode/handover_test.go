@@ -179,3 +179,45 @@ func TestPreferredLeaders(t *testing.T) {
 		c.fill(preferred[1], 0, 50) // every partition has a leader that stays
 	})
 }
+
+// After a rolling restart, each node has its partitions within a minute, and no write fails meanwhile. A pause that
+// the operator has set still holds.
+//
+//zankv:test system
+func TestLeadersReturnAfterRollingRestart(t *testing.T) {
+	for _, pause := range []time.Duration{ReturnInWaves, 10 * time.Second} {
+		t.Run(pause.String(), func(t *testing.T) {
+			t.Parallel()
+			testkit.Bubble(t, func(t *testing.T) {
+				const partitions = 60
+				c := startTuned(t, 3, partitions, 3, 0, func(o *Options) {
+					o.HandOver, o.LeaderReturn, o.Tick = time.Hour, pause, 100*time.Millisecond
+				})
+				for i, n := range c.nodes {
+					n.end(t)
+					c.nodes[i] = c.start(n.opts.DataDir, false)
+					c.awaitFollowers(partitions)
+				}
+				strays := func() (count int) {
+					for i, n := range c.preferred() {
+						if !n.replica("default", uint32(i)).Leading() {
+							count++
+						}
+					}
+					return count
+				}
+				before, client := strays(), boundClient(c.nodes[0], 3)
+				for i, began := 0, time.Now(); time.Since(began) < 30*time.Second; i++ {
+					if got, err := client.Incr(t.Context(), fmt.Sprint(i)).Result(); err != nil || got != 1 {
+						t.Fatalf("write %d: %d, %v", i, got, err)
+					}
+					time.Sleep(50 * time.Millisecond)
+				}
+				after := strays()
+				if before < partitions/3 || pause == ReturnInWaves && after > 0 || pause > 0 && before-after > 3*3 {
+					t.Errorf("%d partitions had another leader than they prefer, after 30 s %d", before, after)
+				}
+			})
+		})
+	}
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/feeds"
 	"github.com/zankv/zankv/cluster/datanode/internal/georep"
+	"github.com/zankv/zankv/cluster/datanode/internal/handover"
 	"github.com/zankv/zankv/cluster/datanode/scrub"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/iobudget"
@@ -33,6 +34,10 @@ type Listeners struct {
 	// These map namespaces to their ports.
 	Namespace, Cluster, Sentinel map[string]net.Listener
 }
+
+// ReturnInWaves is the Options.LeaderReturn with which a node that has caught up gets all its partitions back within
+// a minute.
+const ReturnInWaves = handover.InWaves
 
 // Options configures a Node. ClusterID, DataDir, Advertise, Listeners, Meta, OpenEngine and Logger
 // are required.
@@ -125,7 +130,7 @@ type Options struct {
 	// doesn't: use that if all nodes of the cluster stop together.
 	HandOver time.Duration
 	// LeaderReturn is the pause after which this node gives one partition back to its preferred leader.
-	// 0 means never.
+	// 0 means never. See also ReturnInWaves.
 	LeaderReturn time.Duration
 	// Snapshots configures how the files of partitions reach other nodes.
 	Snapshots Snapshots

@@ -48,7 +48,7 @@ func (s *stopping) Version(ctx context.Context) (string, error) { return version
 func (s *stopping) Start(ctx context.Context) (err error) {
 	s.c, err = s.o.startCluster(ctx, "stop", processes.Options{
 		Nodes: 3, Partitions: localPartitions, Replicas: 3,
-		Configure: func(_ int, c *config.Config) { c.LeaderReturnSeconds = 1 },
+		Configure: func(_ int, c *config.Config) { c.LeaderReturnSeconds = new(int64(1)) },
 	})
 	return err
 }

@@ -124,7 +124,7 @@ var (
 
 // steadyLeaders keeps leaders where they were elected, for clusters that need no failover. A busy machine
 // doesn't depose them, and they don't give partitions back to the preferred leaders.
-func steadyLeaders(_ int, c *config.Config) { c.ElectionTick, c.LeaderReturnSeconds = 50, 0 }
+func steadyLeaders(_ int, c *config.Config) { c.ElectionTick, c.LeaderReturnSeconds = 50, new(int64) }
 
 // sharedCluster returns the cluster for tests that don't harm it. If the test fails, it prints the
 // cluster's logs.

@@ -112,7 +112,7 @@ func start(t *testing.T, o processes.Options) *cluster {
 	o.Binaries, o.Dir, o.Namespace = built, t.TempDir(), "default"
 	configure := o.Configure
 	o.Configure = func(node int, c *config.Config) {
-		if c.ElectionTick, c.LeaderReturnSeconds = 50, 0; configure != nil {
+		if c.ElectionTick, c.LeaderReturnSeconds = 50, new(int64); configure != nil {
 			configure(node, c)
 		}
 	}

@@ -52,9 +52,9 @@ type Config struct {
 	ScrubConfig
 	// StopSeconds bounds a planned stop (default 30). After that the process ends as it is.
 	StopSeconds int64 `json:"stop_seconds"`
-	// LeaderReturnSeconds is the pause after which a node gives one partition back to its preferred leader
-	// (default 10). 0 means never.
-	LeaderReturnSeconds int64 `json:"leader_return_seconds"`
+	// LeaderReturnSeconds is the pause after which a node gives one partition back to its preferred leader.
+	// 0 means never. With nil, a node that has caught up gets all its partitions back within a minute.
+	LeaderReturnSeconds *int64 `json:"leader_return_seconds,omitempty"`
 	// LogLevel is the lowest level that is logged (default info).
 	LogLevel loglevel.Level `json:"log_level,omitempty"`
 	// Tags guide the placement of replicas; dc_info names the data centre.
@@ -229,7 +229,7 @@ func Load(file string) (*Config, error) {
 // Default returns a configuration with every default. Required keys are empty.
 func Default() *Config {
 	return &Config{
-		RedisPort: 12381, HTTPPort: 12380, GRPCPort: 12382, LocalRaftAddr: "http://0.0.0.0:12379", StopSeconds: 30, LeaderReturnSeconds: 10,
+		RedisPort: 12381, HTTPPort: 12380, GRPCPort: 12382, LocalRaftAddr: "http://0.0.0.0:12379", StopSeconds: 30,
 		WALConsumerSeconds: 72 * 3600,
 		TickMS:             100, ElectionTick: 10, MaxScanJob: 10, RunChangefeeds: true, CommandLimits: defaultLimits(),
 		ReplicationConfig: defaultReplication(), EtcdConfig: defaultEtcd(), SnapshotConfig: defaultSnapshots(),

@@ -26,7 +26,7 @@ func TestDefaults(t *testing.T) {
 		want := &Config{
 			ClusterID: "c", EtcdAddresses: configfile.Addresses{"http://127.0.0.1:2379"}, DataDir: "d",
 			BroadcastAddr: "10.0.0.1",
-			RedisPort:     12381, HTTPPort: 12380, GRPCPort: 12382, LocalRaftAddr: "http://0.0.0.0:12379", StopSeconds: 30, LeaderReturnSeconds: 10, TickMS: 100, ElectionTick: 10, MaxScanJob: 10, RunChangefeeds: true, CommandLimits: defaultLimits(),
+			RedisPort:     12381, HTTPPort: 12380, GRPCPort: 12382, LocalRaftAddr: "http://0.0.0.0:12379", StopSeconds: 30, TickMS: 100, ElectionTick: 10, MaxScanJob: 10, RunChangefeeds: true, CommandLimits: defaultLimits(),
 			ClientConfig:       ClientConfig{SlowlogSlowerThan: 10000, SlowlogMaxLen: 128},
 			WALConsumerSeconds: 259200, EtcdConfig: EtcdConfig{CompactSeconds: 3600, QuotaBytes: 2147483648},
 			ReplicationConfig: ReplicationConfig{

@@ -61,7 +61,9 @@ func (c *Config) Validate() error {
 	between("tick_ms", int64(c.TickMS), 10, 10000)
 	between("election_tick", int64(c.ElectionTick), 5, 1000)
 	between("stop_seconds", c.StopSeconds, 1, 3600)
-	between("leader_return_seconds", c.LeaderReturnSeconds, 0, 86400)
+	if c.LeaderReturnSeconds != nil {
+		between("leader_return_seconds", *c.LeaderReturnSeconds, 0, 86400)
+	}
 	between("scrub_seconds", c.ScrubSeconds, 0, 365*86400)
 	between("scrub_bytes_per_second", c.ScrubBytesPerSecond, 64<<10, 1<<40)
 	if _, err := c.Allowed(); err != nil {
