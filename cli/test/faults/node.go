@@ -131,7 +131,7 @@ func (n *Node) options(p *process, disk *mount) datanode.Options {
 	opts.OpenEngine, opts.EngineName, opts.Drivers = n.noting(disk.openEngine), "test", p.etcd.Drivers()
 	opts.LogFS, opts.LogSegmentBytes, opts.ProbeDisk = logFS{wal.OS, disk}, 64<<10, true
 	opts.Clock = func() time.Time { return time.Now().Add(n.ClockOffset()) }
-	opts.HandOver, opts.LeaderReturn = 15*time.Second, 10*time.Second // as in the default configuration
+	opts.HandOver, opts.LeaderReturn = 15*time.Second, datanode.ReturnInWaves // as in the default configuration
 	if tune := n.c.opts.Node; tune != nil {
 		tune(n, &opts)
 	}
