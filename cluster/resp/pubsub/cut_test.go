@@ -274,6 +274,9 @@ func TestSteadyFlow(t *testing.T) {
 			publish(s.a, "m"+strings.Repeat(" ", queueBytes/50))
 			time.Sleep(time.Millisecond)
 		}
+		if _, losses := s.a.keptFor(s.b); losses > 0 {
+			t.Error("messages were given up while they were on their way")
+		}
 		publish(s.a, "large"+strings.Repeat(" ", queueBytes/2))
 		time.Sleep(time.Second)
 		l.want(t, append(slices.Repeat([]string{"m"}, 500), "large")...)
@@ -306,7 +309,7 @@ func TestOtherNodesFail(t *testing.T) {
 		s.restart(3, s.all[3].Addr)
 		texts = append(texts, s.all[3].count(3)...)
 		texts = append(texts, s.all[2].count(3)...)
-		publish(s.a, "at the stop")
+		publish(s.a, "at the stop"+strings.Repeat(" ", queueBytes)) // it takes several round trips
 		s.a.stop()
 		time.Sleep(time.Minute)
 		l.want(t, append(texts, "at the stop")...)

@@ -35,5 +35,5 @@
 //
 // # Concurrency
 //
-// All methods may be called concurrently. Lock order: Broker.mu before link.mu.
+// All methods may be called concurrently. Lock order: Broker.mu before link.mu or intake.mu.
 package pubsub

@@ -58,11 +58,16 @@ func (b *Broker) takeReportLocked(report *pubsubpb.Report, now time.Time) {
 		}
 		return
 	}
-	received := uint64(0)
-	if in := b.intakes[report.From]; in != nil && in.series == report.Series {
-		received = in.received.Load()
+	in := b.intakes[report.From]
+	if in == nil || in.series != report.Series { // the two processes have never had a stream
+		in = new(intake)
 	}
-	b.tellLossesLocked(report.From, report.Losses, received, now)
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	b.tellLossesLocked(report.From, report.Losses, in.mu.received, now)
+	for _, l := range report.Losses { // the oldest messages are given up first, so the losses leave no gap
+		in.mu.received = max(in.mu.received, l.Number)
+	}
 }
 
 // carry queues a report, if the node can take it. Its author repeats it with each ping.

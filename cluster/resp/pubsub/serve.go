@@ -1,7 +1,7 @@
 package pubsub
 
 import (
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -20,8 +20,17 @@ type remote struct {
 
 // intake is how far this node has come in another node's series of messages. It outlasts their streams.
 type intake struct {
-	series   uint64 // 0 for release 1.4.0
-	received atomic.Uint64
+	series uint64 // 0 for release 1.4.0
+	mu     struct {
+		sync.Mutex        // is held while messages or losses are delivered
+		received   uint64 // each message up to this number was delivered, or its loss was
+	}
+}
+
+func (in *intake) received() uint64 {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.mu.received
 }
 
 // receivers returns the number of the node's subscribers that get a message.
@@ -57,7 +66,7 @@ func (s *service) Connect(stream grpc.BidiStreamingServer[pubsubpb.Frame, pubsub
 			return errReplaced
 		}
 		if f.Version != 0 {
-			k := &pubsubpb.Known{Version: f.Version, Series: r.intake.series, Received: r.intake.received.Load()}
+			k := &pubsubpb.Known{Version: f.Version, Series: r.intake.series, Received: r.intake.received()}
 			if k.Asked = f.Asked; f.Asked != 0 {
 				k.Interests = s.b.grantLease(from)
 			}
@@ -103,8 +112,23 @@ func (b *Broker) apply(from uint64, r *remote, f *pubsubpb.Frame) bool {
 		return false
 	}
 	now := time.Now()
-	b.tellLossesLocked(from, f.Losses, 0, now)
+	b.takeMessagesLocked(from, r.intake, f, now)
+	for _, report := range f.Reports {
+		b.takeReportLocked(report, now)
+	}
+	return true
+}
+
+// takeMessagesLocked delivers a frame's losses and messages.
+func (b *Broker) takeMessagesLocked(from uint64, in *intake, f *pubsubpb.Frame, now time.Time) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	b.tellLossesLocked(from, f.Losses, in.mu.received, now)
 	for i, m := range f.Messages {
+		// A frame may leave its socket after a long cut, when a third node has reported its messages as lost.
+		if number := f.Last - uint64(len(f.Messages)-1-i); f.Last != 0 && number <= in.mu.received {
+			continue
+		}
 		t, published := m.GetTopic(), now
 		if i < len(f.Ages) {
 			published = before(now, f.Ages[i])
@@ -113,13 +137,7 @@ func (b *Broker) apply(from uint64, r *remote, f *pubsubpb.Frame) bool {
 			Namespace: t.GetNamespace(), Kind: Kind(t.GetKind()), Channel: t.GetName(), Payload: m.Payload,
 		}, published)
 	}
-	if f.Last != 0 {
-		r.intake.received.Store(f.Last)
-	}
-	for _, report := range f.Reports {
-		b.takeReportLocked(report, now)
-	}
-	return true
+	in.mu.received = max(in.mu.received, f.Last)
 }
 
 func (b *Broker) learn(r *remote, f *pubsubpb.Frame) {

@@ -451,7 +451,7 @@ func (x *Message) GetPayload() []byte {
 type Known struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Version uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	// series repeats the stream's. received is the highest Frame.last of that series, on any stream.
+	// series repeats the stream's. received is the highest Frame.last or Loss.number of that series.
 	Series   uint64 `protobuf:"fixed64,2,opt,name=series,proto3" json:"series,omitempty"`
 	Received uint64 `protobuf:"varint,3,opt,name=received,proto3" json:"received,omitempty"`
 	// asked repeats the frame's. interests isn't 0 if the lease is granted: it is the current version of
