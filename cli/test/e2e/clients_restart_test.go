@@ -29,7 +29,7 @@ func TestClusterClientsInRollingRestart(t *testing.T) { // not parallel, because
 		t.Run(fmt.Sprint("partitions=", partitions), func(t *testing.T) {
 			c := ownCluster(t, processes.Options{
 				Nodes: 3, Partitions: partitions, Replicas: 3,
-				Configure: func(_ int, c *config.Config) { c.ElectionTick, c.LeaderReturnSeconds = 50, 1 },
+				Configure: func(_ int, c *config.Config) { c.ElectionTick, c.LeaderReturnSeconds = 50, new(int64(1)) },
 			})
 			addr := c.Nodes[0].Cluster(c.Namespace)
 			programs := []*countingProgram{ // Java comes first, because its start needs the cores
