@@ -2,7 +2,6 @@ package command
 
 import (
 	"bytes"
-	"fmt"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/event/glob"
@@ -53,9 +52,10 @@ func ParseCursor(b []byte) (cursor uint64, problem string) {
 	return cursor, ""
 }
 
-// UnknownCursor returns the error for a numeric cursor whose position is lost.
-func UnknownCursor(cursor uint64) string {
-	return fmt.Sprintf("ERR unknown cursor %d: it was dropped, or its node doesn't answer; begin again with 0", cursor)
+// ScanPosition is what a numeric cursor stands for within one partition.
+type ScanPosition struct {
+	Text  []byte // the cursor that the partition's command takes; empty at the beginning
+	Again bool   // the scan has lost a cursor, and has begun again
 }
 
 // ParseScan parses the options of SCAN, which are the arguments after the cursor. The slices of the

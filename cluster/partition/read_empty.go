@@ -223,7 +223,7 @@ func (r *emptyRun) Run(spec *command.Spec, args [][]byte, reply *command.Reply) 
 	})
 	r.noteReads(spec, args)
 	switch at := cursorArgument(spec); {
-	case feed || spec.Run == nil || at > 0 && string(args[at]) != "0":
+	case feed || spec.Run == nil:
 		return errNeedsPartition
 	case spec.Scope == command.ScopeNamespace && r.at.Cut.Partitions > 1:
 		reply.Error(fmt.Sprintf(wholeInScript, spec.Name))
@@ -237,8 +237,12 @@ func (r *emptyRun) Run(spec *command.Spec, args [][]byte, reply *command.Reply) 
 	return nil
 }
 
-// scan answers a script's scan from cursor 0, which has no further page.
+// scan answers a script's scan. From any cursor, it has no further page.
 func (r *emptyRun) scan(spec *command.Spec, args [][]byte, at int, reply *command.Reply) error {
+	if _, problem := command.ParseCursor(args[at]); problem != "" {
+		reply.Error(problem)
+		return nil
+	}
 	args = slices.Clone(args)
 	args[at] = nil // the beginning
 	page := command.Reply{RESP3: reply.RESP3}

@@ -40,15 +40,18 @@ type ScriptHost interface {
 	AnswerScript(mode command.ScriptMode, spec *command.Spec, args [][]byte, reply *command.Reply)
 }
 
-// Cursors maps the numeric cursors of scripts to the texts with which a partition continues a scan. A cursor
-// belongs to its command and key. The methods borrow their arguments, and their results never change.
+// Cursors maps the numeric cursors of scripts to the positions from which a partition continues a scan. A cursor
+// belongs to its command and key. The methods borrow their arguments, and their results never change. Only Fetch
+// may block.
 type Cursors interface {
-	// Issue returns a new cursor for a text. It must not block.
-	Issue(command string, key, text []byte) uint64
-	// Lookup returns the text of one of this node's cursors. It must not block.
-	Lookup(command string, key []byte, id uint64) (text []byte, ok bool)
-	// Fetch is Lookup for any node's cursor. It waits a few seconds at most.
-	Fetch(command string, key []byte, id uint64) (text []byte, ok bool)
+	// Issue returns a new cursor for a position.
+	Issue(name string, key []byte, at command.ScanPosition) uint64
+	// Lookup returns the position of one of this node's cursors.
+	Lookup(name string, key []byte, id uint64) (at command.ScanPosition, ok bool)
+	// Fetch returns the position of any node's cursor, or else that of BeginAgain. It waits a few seconds at most.
+	Fetch(name string, key []byte, id uint64) command.ScanPosition
+	// BeginAgain counts a scan that can't continue from its cursor, and returns its beginning.
+	BeginAgain() command.ScanPosition
 }
 
 // Compactor reclaims the space of deleted rows. Its methods may keep their arguments, and must not block.

@@ -15,7 +15,7 @@ import (
 // errForeignCursor ends an evaluation that needs laneCursors.wanted.
 var errForeignCursor = errors.New("partition: the script needs another node's cursor")
 
-// mostFetched bounds the cursors that are fetched for one request. Further ones count as lost.
+// mostFetched bounds the cursors that are fetched for one request. The scans of further ones begin again.
 const mostFetched = 128
 
 // scriptCursor is a cursor as a script has given it.
@@ -24,31 +24,27 @@ type scriptCursor struct {
 	id           uint64
 }
 
-type cursorText struct {
-	text  []byte
-	found bool
-}
-
 // laneCursors keeps cursors between the evaluations of a lane's current request.
 type laneCursors struct {
-	known  map[scriptCursor]cursorText
+	known  map[scriptCursor]command.ScanPosition
 	wanted *scriptCursor // is being fetched
 }
 
-// resolve returns the text of a cursor, or errForeignCursor.
-func (lc *laneCursors) resolve(table Cursors, c scriptCursor) (at cursorText, err error) {
-	if c.id == 0 {
-		return cursorText{found: true}, nil
-	}
-	if at, ok := lc.known[c]; ok {
+// resolve returns the position of a cursor, or errForeignCursor.
+func (lc *laneCursors) resolve(table Cursors, c scriptCursor) (command.ScanPosition, error) {
+	at, ok := lc.known[c]
+	if ok || c.id == 0 {
 		return at, nil
 	}
-	at.text, at.found = table.Lookup(c.command, []byte(c.key), c.id)
+	at, ok = table.Lookup(c.command, []byte(c.key), c.id)
 	if lc.known == nil { // a long scan pushes its first cursor out of the table, and may have to run again
-		lc.known = map[scriptCursor]cursorText{c: at}
+		lc.known = map[scriptCursor]command.ScanPosition{c: at}
 	}
-	if at.found || len(lc.known) >= mostFetched {
+	switch {
+	case ok:
 		return at, nil
+	case len(lc.known) >= mostFetched:
+		return table.BeginAgain(), nil
 	}
 	lc.wanted = &c
 	return at, errForeignCursor
@@ -58,9 +54,9 @@ func (lc *laneCursors) resolve(table Cursors, c scriptCursor) (at cursorText, er
 func (ld *leader) fetchCursor(l *lane) {
 	c := *l.cursors.wanted
 	ld.tasks.Go(func() {
-		text, found := ld.opts.Cursors.Fetch(c.command, []byte(c.key), c.id)
+		at := ld.opts.Cursors.Fetch(c.command, []byte(c.key), c.id)
 		ld.box.call(func() {
-			l.cursors.known[c], l.cursors.wanted = cursorText{text, found}, nil
+			l.cursors.known[c], l.cursors.wanted = at, nil
 			ld.retry = true
 		})
 	})
@@ -96,12 +92,8 @@ func (s *scripts) scan(spec *command.Spec, args [][]byte, at int, reply *command
 	if err != nil {
 		return err
 	}
-	if !from.found {
-		reply.Error(command.UnknownCursor(n))
-		return nil
-	}
 	args = append([][]byte(nil), args...)
-	args[at] = from.text
+	args[at] = from.Text
 	s.page = command.Reply{Buf: s.page.Buf[:0], RESP3: reply.RESP3}
 	if err := s.eval.runPages(spec, args, &s.page, s.eval.proposer.open); err != nil {
 		return err
@@ -115,7 +107,7 @@ func (s *scripts) scan(spec *command.Spec, args [][]byte, at int, reply *command
 	next := uint64(0)
 	if size, err := strconv.Atoi(string(head[1:])); err == nil && size >= 0 {
 		if size > 0 || spec.Name == "scan" {
-			next = table.Issue(spec.Name, key, rest[:size])
+			next = table.Issue(spec.Name, key, command.ScanPosition{Text: rest[:size], Again: from.Again})
 		}
 		rest = rest[size+2:]
 	}

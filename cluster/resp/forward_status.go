@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cluster/resp/cursors"
 	"github.com/zankv/zankv/cluster/resp/forwardpb"
 )
 
@@ -53,6 +54,15 @@ func (s *Server) statuses(
 func (s *Server) statusAt(
 	node Node, password string, req *forwardpb.StatusRequest, patience time.Duration,
 ) *forwardpb.Statuses {
+	ctx, cancel := context.WithTimeout(s.forwarder.ctx, patience)
+	defer cancel()
+	return s.askStatus(ctx, node, password, req)
+}
+
+// askStatus is statusAt until ctx ends.
+func (s *Server) askStatus(
+	ctx context.Context, node Node, password string, req *forwardpb.StatusRequest,
+) *forwardpb.Statuses {
 	if node.ID == s.opt.NodeID {
 		return s.status(req)
 	}
@@ -60,9 +70,7 @@ func (s *Server) statusAt(
 	if err != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(direct.ToNode(s.forwarder.ctx, node.ID), patience)
-	defer cancel()
-	ctx = metadata.AppendToOutgoingContext(ctx, direct.PasswordKey, password)
+	ctx = metadata.AppendToOutgoingContext(direct.ToNode(ctx, node.ID), direct.PasswordKey, password)
 	answer, err := forwardpb.NewForwardClient(p.conn).Status(ctx, req)
 	if err != nil {
 		s.opt.Logger.Debug("asking for a node's status failed", "node", node.ID, "error", err)
@@ -71,8 +79,14 @@ func (s *Server) statusAt(
 }
 
 // Status describes this node's replicas, or a cursor, for another node.
-func (f *forwardService) Status(_ context.Context, req *forwardpb.StatusRequest) (*forwardpb.Statuses, error) {
-	return f.srv.status(req), nil
+func (f *forwardService) Status(ctx context.Context, req *forwardpb.StatusRequest) (*forwardpb.Statuses, error) {
+	answer := f.srv.status(req)
+	// A node that may have issued the cursor asks no other, so a question is passed on once at most.
+	if req.Cursor != 0 && !cursors.MayHave(f.srv.opt.NodeID, req.Cursor) {
+		issuers, _ := f.srv.issuersOf(req.Cursor)
+		answer.Cursor, _ = f.srv.askForCursor(ctx, issuers, req, cursorPatience)
+	}
+	return answer, nil
 }
 
 func (s *Server) status(req *forwardpb.StatusRequest) *forwardpb.Statuses {

@@ -216,5 +216,6 @@ func (s *Server) infoStats() []InfoField {
 		{"client_output_buffer_limit_disconnections", u(st.StuckClosed + st.Dropped)}, {"protocol_errors", u(st.ProtocolErrors)},
 		{"forwarded_requests", u(st.Forwarded)}, {"forwarded_requests_lost", u(st.ForwardLost)},
 		{"forwarded_requests_served", u(st.Served)}, {"confirmed_reads", u(st.Confirmed)}, {"scan_cursors", strconv.Itoa(s.cursors.Len())},
+		{"scan_restarts", u(st.ScanRestarts)},
 	}
 }

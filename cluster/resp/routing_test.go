@@ -325,7 +325,7 @@ func TestSlotRanges(t *testing.T) {
 	}
 }
 
-// A SCAN continues on any node, except on a cluster port, where each node covers other partitions.
+// A SCAN continues on any node. On a cluster port, it then covers all remaining partitions.
 func TestScanCursors(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		cl := newCluster(t, 3, nil, oneNamespace(4))
@@ -333,17 +333,31 @@ func TestScanCursors(t *testing.T) {
 		for i := range 40 {
 			c.do("SET", fmt.Sprint("k", i), "v")
 		}
-		var keys []string
-		for turn, cursor := 0, "0"; turn == 0 || cursor != "0"; turn++ {
-			page := texts(cl.nodes[turn%3].dial(NamespacePort).do("SCAN", cursor, "COUNT", "3"))
-			cursor, keys = page[0], append(keys, page[1:]...)
+		finish := func(port PortKind, cursor string, keys ...string) []string {
+			for turn := 1; turn == 1 || cursor != "0"; turn++ {
+				if turn > 100 {
+					t.Fatal("the scan doesn't end")
+				}
+				page := texts(cl.nodes[turn%3].dial(port).do("SCAN", cursor, "COUNT", "3"))
+				cursor, keys = page[0], append(keys, page[1:]...)
+			}
+			slices.Sort(keys)
+			return keys
 		}
-		if slices.Sort(keys); len(keys) != 40 || len(slices.Compact(keys)) != 40 {
-			t.Errorf("found %q, want 40 keys", keys)
+		all := finish(NamespacePort, "0")
+		if len(all) != 40 || len(slices.Compact(slices.Clone(all))) != 40 {
+			t.Errorf("found %q, want 40 keys", all)
 		}
-		cursor := texts(cl.nodes[0].dial(ClusterPort).do("SCAN", "0", "COUNT", "1"))[0]
-		if got := cl.nodes[1].dial(ClusterPort).do("SCAN", cursor); !strings.HasPrefix(got, "-ERR unknown cursor") {
-			t.Errorf("on another node's cluster port: %q", got)
+		first := texts(cl.nodes[0].dial(ClusterPort).do("SCAN", "0", "COUNT", "1")) // node 0 leads partition 0
+		for name, keys := range map[string][]string{
+			"cluster ports in turn":               finish(ClusterPort, first[0], first[1:]...),
+			"a cluster port's cursor elsewhere":   finish(NamespacePort, first[0]),
+			"an unknown cursor":                   finish(NamespacePort, "12345"),
+			"an unknown cursor on a cluster port": finish(ClusterPort, "12345"),
+		} {
+			if !slices.Equal(keys, all) {
+				t.Errorf("%s: found %q, want 40 keys", name, keys)
+			}
 		}
 	})
 }

@@ -28,7 +28,7 @@ func scan(rd *round, spec *command.Spec, args [][]byte) (problem string) {
 	return ""
 }
 
-// scanFrom returns a copy of SCAN's stored cursor, or a new one for cursor 0.
+// scanFrom returns the position from which a SCAN continues.
 func scanFrom(who *session, args [][]byte) (at *cursors.Cursor, problem string) {
 	id, problem := command.ParseCursor(args[1])
 	if problem == "" {
@@ -40,33 +40,29 @@ func scanFrom(who *session, args [][]byte) (at *cursors.Cursor, problem string) 
 	if who.ns == nil {
 		return nil, noNamespace
 	}
-	var node []byte
-	if who.kind == ClusterPort { // the scan covers this node's partitions, so no other can continue it
-		node = strconv.AppendUint(nil, who.srv.opt.NodeID, 10)
+	var port []byte
+	if who.kind == ClusterPort { // its scans leave out partitions, so no other port can continue them
+		port = []byte("cluster")
 	}
-	at, problem = resumed(who, id, "scan", node)
-	switch {
-	case problem != "" || at.Partitions == who.ns.Partitions:
-	case at.Only != nil: // a growth has moved its keys to other nodes
-		problem = command.UnknownCursor(id)
-	default: // after a growth it begins again: SCAN may repeat keys
-		*at = cursors.Cursor{Subject: at.Subject, Partitions: who.ns.Partitions}
+	// A scan that begins again, or continues at another node, covers all partitions. The node's share may have
+	// changed since the scan began, and the client may be done with the nodes that got the rest.
+	switch at = resumed(who, id, "scan", port); {
+	case id == 0:
 		at.Only, problem = who.covered(false)
+	case at.Partitions != 0 && at.Partitions != who.ns.Partitions: // a growth has moved the keys
+		*at = who.srv.beginAgain(at.Subject)
 	}
+	at.Partitions = who.ns.Partitions
 	return at, problem
 }
 
-// resumed returns a copy of a command's cursor with an id, or a new one for id 0.
-func resumed(who *session, id uint64, name string, key []byte) (at *cursors.Cursor, problem string) {
-	of := cursors.SubjectOf(who.mu.bound, name, key)
-	if id == 0 {
-		return &cursors.Cursor{Subject: of}, ""
+// resumed returns a copy of a command's cursor with an id. For 0 or an unknown id, it returns the beginning.
+func resumed(who *session, id uint64, name string, key []byte) *cursors.Cursor {
+	at := cursors.Cursor{Subject: cursors.SubjectOf(who.mu.bound, name, key)}
+	if id != 0 {
+		at = who.srv.findCursor(at.Subject, id)
 	}
-	known, ok := who.srv.findCursor(of, id)
-	if !ok {
-		return nil, command.UnknownCursor(id)
-	}
-	return &known, ""
+	return &at
 }
 
 // answerPage sends a page of keys and stores the cursor for the next one.

@@ -27,13 +27,13 @@ func elements(rd *round, t *target, spec *command.Spec, args [][]byte, stale boo
 	return ""
 }
 
-// elementsFrom returns a copy of the scan's stored cursor, or a new one for cursor 0.
+// elementsFrom returns the position from which a scan of elements continues.
 func elementsFrom(who *session, spec *command.Spec, args [][]byte) (at *cursors.Cursor, problem string) {
 	id, problem := command.ParseCursor(args[2])
 	if problem != "" {
 		return nil, problem
 	}
-	return resumed(who, id, spec.Name, args[1])
+	return resumed(who, id, spec.Name, args[1]), ""
 }
 
 // withCursor replaces the number in a scan of elements by the text cursor.

@@ -47,17 +47,20 @@ func TestNumericCursors(t *testing.T) {
 			t.Errorf("found %q", found)
 		}
 		cursor = texts(bound.do("HSCAN", "t:h", "0", "COUNT", "3"))[0]
-		unknown := func(cursor string) string {
-			return fmt.Sprintf("-ERR unknown cursor %s: it was dropped, or its node doesn't answer; begin again with 0\r\n", cursor)
+		whole := "*2\r\n$1\r\n0\r\n" + page("abcdefg")
+		bound.want("+OK\r\n", "SET", "t:other", "abcdefg")
+		bound.want(whole, "HSCAN", "t:other", cursor, "COUNT", "100")
+		for _, madeUp := range []string{"12345", "-1", "18446744073709551615"} {
+			bound.want(whole, "HSCAN", "t:h", madeUp, "COUNT", "100")
 		}
-		bound.want(unknown(cursor), "HSCAN", "t:other", cursor)
-		bound.want(unknown(cursor), "SCAN", cursor)
-		bound.want(unknown("12345"), "HSCAN", "t:h", "12345")
 		bound.want("-ERR invalid cursor\r\n", "HSCAN", "t:h", "x")
 		bound.want("-ERR syntax error\r\n", "HSCAN", "t:h", "0", "COUNT", "0")
 		bound.want("+OK\r\n", "MULTI")
 		bound.want("+QUEUED\r\n", "HSCAN", "t:h", cursor, "COUNT", "100")
-		bound.want("+QUEUED\r\n", "HSCAN", "t:h", "77")
-		bound.want("*2\r\n*2\r\n$1\r\n0\r\n"+page("defg")+unknown("77"), "EXEC")
+		bound.want("+QUEUED\r\n", "HSCAN", "t:h", "77", "COUNT", "100")
+		bound.want("*2\r\n*2\r\n$1\r\n0\r\n"+page("defg")+whole, "EXEC")
+		if got := bound.do("INFO", "stats"); !strings.Contains(got, "scan_restarts:5\r\n") {
+			t.Errorf("5 scans began again, but INFO has %q", got)
+		}
 	})
 }

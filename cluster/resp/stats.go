@@ -13,6 +13,7 @@ type stats struct {
 	blocked, subscribers                                     atomic.Int64
 	forwarded, forwardLost, served, confirmed                atomic.Uint64
 	forwardRan, forwardUnrun, forwardUndecided               atomic.Uint64
+	scanRestarts                                             atomic.Uint64
 
 	specs  map[*command.Spec]*specStats // the map's keys never change
 	errors errorStats
@@ -70,6 +71,7 @@ func (s *stats) reset() {
 	for _, n := range [...]*atomic.Uint64{
 		&s.accepted, &s.rejected, &s.idle, &s.stuck, &s.dropped, &s.protocolErrors, &s.commands, &s.netIn, &s.netOut,
 		&s.forwarded, &s.forwardLost, &s.served, &s.confirmed, &s.forwardRan, &s.forwardUnrun, &s.forwardUndecided,
+		&s.scanRestarts,
 	} {
 		n.Store(0)
 	}
@@ -90,6 +92,7 @@ type Stats struct {
 	Dropped        uint64 // connections whose commands or replies exceeded MemoryBudget
 	ProtocolErrors uint64
 	Commands       uint64
+	ScanRestarts   uint64 // scans that began again, because their cursor was unknown or out of date
 	NetInBytes     uint64
 	NetOutBytes    uint64
 	BufferBytes    int64  // bytes used of MemoryBudget
@@ -116,7 +119,7 @@ func (s *Server) Stats() Stats {
 		BufferBytes: s.budget.used.Load(), Forwarded: s.stats.forwarded.Load(), ForwardLost: s.stats.forwardLost.Load(),
 		Served: s.stats.served.Load(), Confirmed: s.stats.confirmed.Load(), Calls: make(map[string]uint64),
 		ForwardRan: s.stats.forwardRan.Load(), ForwardUnrun: s.stats.forwardUnrun.Load(),
-		ForwardUndecided: s.stats.forwardUndecided.Load(),
+		ForwardUndecided: s.stats.forwardUndecided.Load(), ScanRestarts: s.stats.scanRestarts.Load(),
 	}
 	for spec, of := range s.stats.specs {
 		if n := of.calls.Load(); n > 0 {

@@ -34,6 +34,7 @@ var elementScanCases = map[string][]string{
 	},
 	"sscan": {
 		`sscan`, `sscan s`, `sscan none 0`, `sscan none x`, `sadd s a b c ""`, `sscan s 0`, `sscan s 0 count 1`, `sscan s 0 match [a-b]`, `sscan s 0 match b count 100`, `sscan s 0 count 0`, `sscan s 0 foo 1`, `sscan s 0 count`, `sscan s x`, `sadd i 1 2 3 4 5 6 7 8 9 10 11 12`, `sscan i 0 count 1`, `sscan i 0 match 1*`,
+		`sscan i 12345`, `sscan none 12345`,
 		many("sadd big", 700, "#"), `sscan big 0`, `sscan big 0 count 50`, `sscan big 0 match b* count 1`, `srem big a`, `sscan big 0 count 11`, `hset h f v`, `sscan h 0`, `sscan h 0 foo`,
 	},
 	"zscan": {
@@ -44,8 +45,6 @@ var elementScanCases = map[string][]string{
 }
 
 var elementScanDifferences = []Difference{
-	{Setup: []string{`hset h f v`}, Line: `hscan h 12345`, Ours: "-ERR unknown cursor 12345", Redis: "*2",
-		Reason: "a cursor that nobody gave, or that was dropped, is an error, never an end that might be none"},
 	{Setup: []string{`hset h f v`}, Line: `hrevscan h ""`, Ours: "*2\r\n$0\r\n\r\n*2\r\n", Redis: "-ERR unknown command", Reason: "a command of ZanKV's own"},
 	{Setup: []string{`sadd s m`}, Line: `srevscan s ""`, Ours: "*2\r\n$0\r\n\r\n*1\r\n", Redis: "-ERR unknown command", Reason: "a command of ZanKV's own"},
 	{Setup: []string{`zadd z 1 m`}, Line: `zrevscan z ""`, Ours: "*2\r\n$0\r\n\r\n*2\r\n", Redis: "-ERR unknown command", Reason: "a command of ZanKV's own"},

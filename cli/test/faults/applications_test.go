@@ -63,7 +63,7 @@ func TestScansContinueOnOtherNodes(t *testing.T) {
 
 		leader.Stop()
 		old.Must("EVAL", page, "1", "h", "0")
-		if got := connected(c, old)("EVAL", page, "1", "h", cursor); !strings.HasPrefix(got, "ERR unknown cursor") {
+		if got := connected(c, old)("EVAL", page, "1", "h", cursor); !strings.HasSuffix(got, " 10001 1") {
 			c.T.Errorf("the cursor of a stopped node gives %q", got)
 		}
 	})

@@ -113,17 +113,12 @@ func (e *Executor) checkEffect(spec *command.Spec, r *command.Reply, before map[
 // end does for Redis clients.
 func (e *Executor) scanElements(r *command.Reply, spec *command.Spec, args [][]byte) {
 	n, problem := command.ParseCursor(args[2])
-	text, known := e.cursors[n]
-	switch {
-	case problem != "":
+	if problem != "" {
 		r.Error(problem)
-		return
-	case n != 0 && !known:
-		r.Error(fmt.Sprintf("ERR unknown cursor %d", n))
 		return
 	}
 	page := command.Reply{RESP3: e.RESP3}
-	e.run(&page, spec, append([][]byte{args[0], args[1], text}, args[3:]...))
+	e.run(&page, spec, append([][]byte{args[0], args[1], e.cursors[n]}, args[3:]...))
 	if page.IsError() {
 		r.Buf = append(r.Buf, page.Buf...)
 		return

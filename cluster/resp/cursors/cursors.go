@@ -4,7 +4,8 @@
 //
 //	bits    meaning
 //	38..45  the lowest byte of the id of the node that stores the cursor
-//	0..37   random, so that a lost cursor isn't taken for another one
+//	37      Cursor.Again; random in release 1.4.0
+//	0..36   random, so that a lost cursor isn't taken for another one; a counter would repeat itself after a restart
 package cursors
 
 import (
@@ -15,17 +16,23 @@ import (
 )
 
 const (
-	randomBits = 38
+	nodeShift = 38
+	againBit  = 1 << 37
 	// overhead is the memory of a cursor without its text.
 	overhead = 320
 	// Used cursors get 1/usedShare of the table.
 	usedShare = 8
+	// Scans that have begun again keep their cursors while those take at most 1/againShare of the table.
+	againShare = 2
 	// In a full table, a connection with over 1/ownerShare of the cursors loses its own first.
 	ownerShare = 64
 )
 
 // MayHave reports whether a node may have issued a cursor. That can hold for several nodes.
-func MayHave(node, id uint64) bool { return id>>randomBits == node&0xFF }
+func MayHave(node, id uint64) bool { return id>>nodeShift == node&0xFF }
+
+// BeganAgain returns Cursor.Again for the cursor with an id.
+func BeganAgain(id uint64) bool { return id&againBit != 0 }
 
 // Subject is what a scan walks over. A cursor continues only a scan of the same subject.
 type Subject struct {
@@ -48,14 +55,19 @@ type Cursor struct {
 	Partition, Partitions int
 	Only                  Selection // the partitions with which it began; only its own node knows them
 	From                  []byte    // must not change once the cursor is stored
+	// Again says that the scan has lost an earlier cursor. It is dropped last, or it might never reach its end.
+	Again bool
 }
 
 type entry struct {
 	Cursor
 	id, owner uint64
+	queue     *queue
 	inQueue   *list.Element
-	inOwner   *list.Element // nil once it was used
+	inOwner   *list.Element // nil unless it is in the queue open
 }
+
+func (e *entry) size() int { return overhead + len(e.From) + len(e.Only) }
 
 // queue holds entries from the oldest to the newest.
 type queue struct {
@@ -64,13 +76,13 @@ type queue struct {
 }
 
 func (q *queue) push(e *entry) {
-	e.inQueue = q.PushBack(e)
-	q.bytes += overhead + len(e.From) + len(e.Only)
+	e.queue, e.inQueue = q, q.PushBack(e)
+	q.bytes += e.size()
 }
 
 func (q *queue) remove(e *entry) {
 	q.Remove(e.inQueue)
-	q.bytes -= overhead + len(e.From) + len(e.Only)
+	q.bytes -= e.size()
 }
 
 // Table holds the cursors that a node has issued. An unfinished scan has one open cursor, however long it is. Its
@@ -83,11 +95,12 @@ type Table struct {
 		sync.Mutex
 		byID       map[uint64]*entry
 		open, used queue
-		byOwner    map[uint64]*list.List // the open cursors of each connection
+		again      queue                 // the open cursors with Again
+		byOwner    map[uint64]*list.List // the entries of open, by connection
 	}
 }
 
-// New returns a node's empty table, which takes at most so many bytes.
+// New returns a node's empty table, which takes at most so many bytes, or one cursor.
 func New(node uint64, bytes int) *Table {
 	t := &Table{node: node, bytes: bytes}
 	t.mu.byID, t.mu.byOwner = make(map[uint64]*entry), make(map[uint64]*list.List)
@@ -107,22 +120,38 @@ func (t *Table) Add(owner uint64, c Cursor) uint64 {
 	defer t.mu.Unlock()
 	e := &entry{Cursor: c, owner: owner}
 	for e.id == 0 || t.mu.byID[e.id] != nil {
-		e.id = (t.node&0xFF)<<randomBits | rand.Uint64N(1<<randomBits)
+		if e.id = (t.node&0xFF)<<nodeShift | rand.Uint64N(againBit); c.Again {
+			e.id |= againBit
+		}
+	}
+	t.makeRoomLocked(e)
+	if t.mu.byID[e.id] = e; c.Again {
+		t.mu.again.push(e)
+		return e.id
 	}
 	own := t.mu.byOwner[owner]
 	if own == nil {
 		own = list.New()
 		t.mu.byOwner[owner] = own
 	}
-	t.mu.byID[e.id], e.inOwner = e, own.PushBack(e)
-	for t.mu.open.push(e); t.mu.open.bytes > t.bytes-t.bytes/usedShare; {
-		if own.Len() > 1+t.mu.open.Len()/ownerShare {
+	e.inOwner = own.PushBack(e)
+	t.mu.open.push(e)
+	return e.id
+}
+
+// makeRoomLocked drops open cursors until a new one fits, or none is left.
+func (t *Table) makeRoomLocked(e *entry) {
+	open, again := &t.mu.open, &t.mu.again
+	for open.Len()+again.Len() > 0 && open.bytes+again.bytes+e.size() > t.bytes-t.bytes/usedShare {
+		switch own := t.mu.byOwner[e.owner]; {
+		case open.Len() == 0 || again.bytes > t.bytes/againShare:
+			t.dropOldestLocked(&again.List)
+		case own != nil && own.Len() > open.Len()/ownerShare:
 			t.dropOldestLocked(own)
-		} else {
-			t.dropOldestLocked(&t.mu.open.List)
+		default:
+			t.dropOldestLocked(&open.List)
 		}
 	}
-	return e.id
 }
 
 // Use returns a cursor and marks it as used. It returns false if the subject has no such cursor here.
@@ -147,11 +176,9 @@ func (t *Table) dropOldestLocked(of *list.List) {
 }
 
 func (t *Table) unlinkLocked(e *entry) {
-	if e.inOwner == nil {
-		t.mu.used.remove(e)
+	if e.queue.remove(e); e.inOwner == nil {
 		return
 	}
-	t.mu.open.remove(e)
 	own := t.mu.byOwner[e.owner]
 	if own.Remove(e.inOwner); own.Len() == 0 {
 		delete(t.mu.byOwner, e.owner)

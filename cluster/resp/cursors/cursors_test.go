@@ -58,3 +58,48 @@ func TestCursorBelongsToItsSubject(t *testing.T) {
 		}
 	}
 }
+
+// Each page of the scan comes after so many abandoned scans that they fill the table.
+func TestScanLosesItsCursorOnce(t *testing.T) {
+	const room = 1000
+	table, again := New(1, room*overhead), hash
+	again.Again = true
+	flood := func(c Cursor) {
+		for owner := range uint64(2 * room) {
+			table.Add(owner%100, c)
+		}
+	}
+	for _, c := range []Cursor{hash, again, again} {
+		id := table.Add(1, c)
+		flood(hash)
+		if _, ok := table.Use(hash.Subject, id); ok != c.Again || BeganAgain(id) != c.Again || !MayHave(1, id) {
+			t.Errorf("with Again %v: cursor %x, found %v", c.Again, id, ok)
+		}
+	}
+	flood(again)
+	id := table.Add(1, hash)
+	flood(again)
+	if _, ok := table.Use(hash.Subject, id); !ok || table.Len() > room {
+		t.Errorf("among scans that began again: found %v; %d cursors, want at most %d", ok, table.Len(), room)
+	}
+}
+
+func TestCursorLargerThanTheTable(t *testing.T) {
+	table, long := New(1, 1000), hash
+	long.From = make([]byte, 2000)
+	table.Add(1, long)
+	if _, ok := table.Use(hash.Subject, table.Add(2, long)); !ok || table.Len() > 1 {
+		t.Errorf("found %v among %d cursors", ok, table.Len())
+	}
+}
+
+func TestRestartRepeatsNoCursor(t *testing.T) {
+	before, after := New(1, 1<<20), New(1, 1<<20)
+	first := before.Add(1, hash)
+	for range 10 {
+		after.Add(1, hash)
+	}
+	if _, ok := after.Use(hash.Subject, first); ok {
+		t.Errorf("cursor %d means another position after a restart", first)
+	}
+}

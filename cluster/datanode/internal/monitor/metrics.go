@@ -65,6 +65,7 @@ var (
 	netInTotal        = metric.Desc("net_in_bytes_total", "Bytes from clients")
 	netOutTotal       = metric.Desc("net_out_bytes_total", "Bytes to clients")
 	protocolErrors    = metric.Desc("protocol_errors_total", "Connections closed for malformed input")
+	scanRestarts      = metric.Desc("scan_restarts_total", "Scans that began again, because their cursor was unknown")
 	up                = metric.Desc("uptime_seconds", "Time since the node started")
 )
 
@@ -140,6 +141,7 @@ func (st *Stats) collectFrontEnd(out metric.Scrape) {
 	out.Counter(netInTotal, s.NetInBytes)
 	out.Counter(netOutTotal, s.NetOutBytes)
 	out.Counter(protocolErrors, s.ProtocolErrors)
+	out.Counter(scanRestarts, s.ScanRestarts)
 	out.Counter(clientsDropped, s.Dropped)
 	collectTenants(st.Front, out)
 }
