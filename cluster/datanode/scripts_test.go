@@ -288,11 +288,17 @@ func TestSave(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			return strconv.FormatInt(time.Now().Unix(), 10)
 		}
+		const unsaved = "rdb_changes_since_last_save:%d\r\n"
+		client.wantPart(fmt.Sprintf(unsaved, 2), "INFO persistence")
 		saved, before := later(), flushes.Load()
 		client.want("OK|"+saved+"|ERR syntax error", "SAVE", "LASTSAVE", "BGSAVE now")
 		if n := flushes.Load() - before; n != 2 {
 			t.Errorf("SAVE flushed %d stores, want 2", n)
 		}
+
+		client.wantPart(fmt.Sprintf(unsaved, 0), "INFO persistence")
+		client.do("DEL a", "DEL none", "GET b")
+		client.wantPart(fmt.Sprintf(unsaved, 1), "INFO persistence")
 
 		began, open := later(), make(chan struct{})
 		gate.Store(&open)
@@ -304,5 +310,6 @@ func TestSave(t *testing.T) {
 		c.settle()
 		client.want(began, "LASTSAVE")
 		client.wantPart("rdb_bgsave_in_progress:0", "INFO persistence")
+		client.wantPart(fmt.Sprintf(unsaved, 0), "INFO persistence")
 	})
 }

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -16,6 +17,7 @@ type activity struct {
 	stored   writestats.WriteStats // changes of keys, with the time of the store's write
 	answered writestats.WriteStats // clients' commands, with the time from arrival to answer
 	top      topkeys.Tracker
+	saved    atomic.Uint64 // the number of changes in stored when the last Save began
 	// pending has the changes in the pending write. The replica's goroutine owns it.
 	pending writestats.Tally
 }
@@ -77,6 +79,31 @@ func payload(req *command.Request) int {
 // that it has answered as the leader.
 func (a *applier) WriteStats() (stored, answered writestats.Stats) {
 	return a.activity.stored.Stats(), a.activity.answered.Stats()
+}
+
+// Save is Flush for a client's SAVE, from which Unsaved counts. Only one may run at a time.
+func (a *applier) Save() error {
+	changes := a.activity.changes()
+	err := a.Flush()
+	if err == nil {
+		a.activity.saved.Store(changes)
+	}
+	return err
+}
+
+// Unsaved returns the number of changes of keys that the replica has stored since its start or the last Save. Any
+// goroutine may call it.
+func (a *applier) Unsaved() uint64 {
+	saved := a.activity.saved.Load() // first, so that it can't be ahead
+	return a.activity.changes() - saved
+}
+
+// changes returns the number of changes in stored.
+func (a *activity) changes() (n uint64) {
+	for _, count := range a.stored.Stats().Sizes {
+		n += count
+	}
+	return n
 }
 
 // TracksTopKeys reports whether hot keys and large collections are tracked.

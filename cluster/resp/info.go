@@ -146,6 +146,7 @@ func (s *Server) infoMemory() []InfoField {
 		{"used_memory", strconv.FormatUint(m.HeapAlloc, 10)}, {"used_memory_human", human(m.HeapAlloc)},
 		{"used_memory_rss", strconv.FormatUint(rss(), 10)}, {"used_memory_rss_human", human(rss())},
 		{"used_memory_peak", strconv.FormatUint(peak, 10)}, {"used_memory_peak_human", human(peak)},
+		{"used_memory_peak_perc", fmt.Sprintf("%.2f%%", 100*float64(m.HeapAlloc)/float64(peak))},
 		{"total_system_memory", strconv.FormatUint(system, 10)}, {"total_system_memory_human", human(system)},
 		{"mem_fragmentation_ratio", strconv.FormatFloat(float64(rss())/float64(m.HeapAlloc), 'f', 2, 64)},
 		{"go_heap_sys", strconv.FormatUint(m.HeapSys, 10)}, {"go_gc_cycles", strconv.FormatUint(uint64(m.NumGC), 10)},

@@ -160,7 +160,7 @@ func (b *Backend) Save(stop <-chan struct{}) (err error) {
 			err = errSaveStopped
 		default:
 			if !r.Late() {
-				err = r.Flush()
+				err = r.Save()
 			}
 		}
 		if err != nil {

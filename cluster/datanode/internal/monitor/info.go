@@ -62,8 +62,10 @@ func (st *Stats) Reset() {
 }
 
 func (st *Stats) persistenceInfo() []resp.InfoField {
-	s := st.Log.Stats()
+	s, unsaved := st.Log.Stats(), uint64(0)
+	st.Table.EachOf(nil, func(r *partition.Replica) { unsaved += r.Unsaved() })
 	return []resp.InfoField{
+		{Name: "rdb_changes_since_last_save", Value: fmt.Sprint(unsaved)},
 		{Name: "loading", Value: "0"}, {Name: "aof_enabled", Value: "1"},
 		{Name: "aof_rewrite_in_progress", Value: "0"}, // there is no such file
 		{Name: "wal_segments", Value: fmt.Sprint(s.Segments)}, {Name: "wal_bytes_on_disk", Value: fmt.Sprint(s.DiskBytes)},
