@@ -185,6 +185,8 @@ type Context struct {
 	// Database is the number under which clients select the namespace. A command that names another one is
 	// refused.
 	Database int
+	// Closed is Scripting.Closed, for a command that runs a script.
+	Closed bool
 	// Scripts runs and keeps scripts. Only the commands about scripts need it.
 	Scripts Scripts
 	// Feed is the partition's log, for commands with the flag OnFeed. Without one, they find no key.
@@ -469,7 +471,7 @@ type Result struct {
 	// Trace is set if Scripting.Mode asks for it and a script has called a command, or if Scripting.Caller has
 	// refused one.
 	Trace *Trace
-	// Unstored says that EVAL has run a script which the partition doesn't store.
+	// Unstored says that EVAL has run, or a closed partition has loaded, a script which the partition doesn't store.
 	Unstored bool
 }
 

@@ -1,6 +1,9 @@
 package command
 
-import "crypto/sha1"
+import (
+	"crypto/sha1"
+	"slices"
+)
 
 // Scripting is what the front end tells a partition about the scripts of a Request. It is
 // zero for nearly all requests. A leader of an earlier release ignores it, but refuses a request with a Caller.
@@ -10,6 +13,21 @@ type Scripting struct {
 	Shared *SharedLibraries
 	// Caller has the rights of the client's user. It is nil if the scripts may call every command.
 	Caller Caller
+	// Closed says that the partition takes no writes from clients, so scripts may only read. It is set on the node
+	// that evaluates the request, and never sent.
+	Closed bool
+}
+
+// RunsWhenClosed reports whether a partition that is closed to clients evaluates the request although it may write.
+// As on a Redis replica, that holds for scripts and SCRIPT LOAD, also in a transaction without other writes.
+func (r *Request) RunsWhenClosed() bool {
+	refused := func(s *Spec) bool {
+		return s.Flags&Write != 0 && (s.Flags&Scripted == 0 || s.Scope != ScopeKeys && s.Name != "script|load")
+	}
+	if r.Spec != Exec {
+		return !refused(r.Spec)
+	}
+	return !slices.ContainsFunc(r.Queue, func(q Queued) bool { return refused(q.Spec) })
 }
 
 // Caller decides which commands a client's scripts may call.

@@ -33,6 +33,8 @@ const (
 	ErrKeysNone    = "ERR The command has no key arguments"
 	ErrKeysArity   = "ERR Invalid number of arguments specified for command"
 	ErrKeysArgs    = "ERR Invalid arguments specified for command"
+	// ErrReadOnly is a Redis replica's error for a write.
+	ErrReadOnly = "READONLY You can't write against a read only replica."
 	// ErrSyncerOnly is the error for a client's write while only the syncer may write. The front
 	// end adds the command.
 	ErrSyncerOnly = "The cluster is only allowing syncer write"

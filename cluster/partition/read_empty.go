@@ -113,6 +113,7 @@ func (r *emptyRun) evaluate(spec *command.Spec, args [][]byte, reply *command.Re
 		Spec: spec, Args: args, Reply: reply, Now: r.now, Random: rand.Uint64(), View: r, Tx: r, Scripts: r,
 		Feed: r, Limits: r.Limits, Database: r.at.Database, Streams: true, JSON: true, FieldExpiry: true,
 		SinglePartition: r.at.Cut.Partitions == 1, HashTags: r.at.Cut.Hash == store.HashCRC16,
+		Closed: r.req.Scripting.Closed,
 	}
 	if err := c.Evaluate(); err != nil {
 		return err

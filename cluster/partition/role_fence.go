@@ -41,10 +41,17 @@ func (noFence) QuorumRegained()   {}
 // NoteFence tells the replica that the state of Options.Fence may have changed.
 func (r *Replica) NoteFence() { r.box.poke() }
 
-// needsOpen reports whether a closed partition refuses a client's request. XREAD has the flag Write only
-// because it may wait.
+// needsOpen reports whether a client's request may write. XREAD has the flag Write only because it may wait.
 func needsOpen(req *command.Request, flags command.Flags) bool {
 	return flags&command.Write != 0 && req.Spec.Flags&command.ReadOnly == 0
+}
+
+// closedToClients reports whether clients' writes are refused, as of the last readFence.
+func (ld *leader) closedToClients() bool { return ld.role.SyncerOnly || ld.fence == FenceRefuses }
+
+// refusesAsClosed reports whether a client's request is refused without an evaluation.
+func (ld *leader) refusesAsClosed(req *command.Request, flags command.Flags) bool {
+	return ld.closedToClients() && needsOpen(req, flags) && !req.RunsWhenClosed()
 }
 
 // readFence updates ld.fence. When a hold ends, the waiting lanes get their turn before any later write: until

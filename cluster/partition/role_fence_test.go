@@ -89,6 +89,33 @@ func TestFenceFollowsTheTimeOfABatch(t *testing.T) {
 	})
 }
 
+// The hold begins after the scripts were admitted, and only their evaluation shows which of them writes.
+func TestFenceLetsScriptsRead(t *testing.T) {
+	eachEnd(t, func(t *testing.T, end FenceState, pick func(string, string) string) {
+		var fence fakeFence
+		var stalls atomic.Bool
+		c := newCluster(t, 1, func(o *Options) {
+			o.Fence, o.Wall = &fence, trustedClock(func() time.Time {
+				if stalls.Swap(false) {
+					fence.hold()
+				}
+				return time.Now()
+			})
+		})
+		m := c.leader()
+		write := request("eval", "return redis.call('incr', KEYS[1])", "1", "n")
+		read := request("eval", "return redis.call('exists', KEYS[1])", "1", "n")
+		l, done := newLane(write, read)
+		c.inTurn(func(r *Replica) {
+			stalls.Store(true)
+			r.lead.runLane(l)
+		})
+		fence.end(m, done, end)
+		expect(t, "the write", string(write.Reply.Buf), pick(":1\r\n", closedToClients))
+		expect(t, "the read", string(read.Reply.Buf), pick(":1\r\n", ":0\r\n"))
+	})
+}
+
 // Another cluster's push passes the fence, and the pop that it wakes doesn't.
 func TestFenceHoldsWokenCommands(t *testing.T) {
 	eachEnd(t, func(t *testing.T, end FenceState, pick func(string, string) string) {

@@ -74,6 +74,7 @@ func (s *scripts) Eval(c *command.Context, byName bool, keys, args [][]byte) err
 		reply.Error(problem)
 		return nil
 	}
+	c.Closed = s.req.Scripting.Closed
 	return s.revertible(run.SHA, reply, func() error { return script.Eval(c, run, keys, args, s) })
 }
 
@@ -238,7 +239,7 @@ func (s *scripts) find(name []byte, byName bool) (run *script.Script, problem st
 
 // noteUnstored tells the front end if the partition has no row of a script.
 func (s *scripts) noteUnstored(run *script.Script) error {
-	if s.eval.memo.stored[run.SHA] {
+	if s.eval.memo.stored[run.SHA] || s.req.Scripting.Closed { // the front end would try to store it after each call
 		return nil
 	}
 	_, stored, err := s.eval.applier.store.OwnValue(nil, event.OwnScript, []byte(run.SHA))
@@ -261,7 +262,8 @@ func (s *scripts) remember(run *script.Script) {
 	s.eval.memo.bodies += len(run.Body)
 }
 
-// Load implements command.Scripts.
+// Load implements command.Scripts. In a closed partition only the leader remembers the script, and the front end
+// repeats the command until the partition opens.
 func (s *scripts) Load(c *command.Context, body []byte) error {
 	run, problem := script.Compile(body)
 	if problem != "" {
@@ -272,7 +274,9 @@ func (s *scripts) Load(c *command.Context, body []byte) error {
 	if err != nil {
 		return err
 	}
-	if !stored {
+	if !stored && s.req.Scripting.Closed {
+		s.req.Unstored = true
+	} else if !stored {
 		s.change(run.SHA, run.Body)
 	}
 	s.remember(run)

@@ -40,6 +40,7 @@ func (s *scripts) Call(c *command.Context) error {
 		return nil
 	}
 	name := string(c.Args[1][:min(len(c.Args[1]), longKeyBytes)])
+	c.Closed = s.req.Scripting.Closed
 	return s.revertible(name, c.Reply, func() error { return all.Call(c, s) })
 }
 

@@ -26,7 +26,12 @@ func (s *scripts) Lend(c *command.Context) (answered bool, err error) {
 	if s.req.Scripting.Mode&command.Lend == 0 {
 		return false, nil
 	}
-	body, ok, err := s.eval.applier.store.OwnValue(nil, event.OwnScript, script.LowerCase(c.Args[2]))
+	sha := script.LowerCase(c.Args[2])
+	if run := s.eval.memo.scripts[string(sha)]; run != nil { // a closed partition may have no row of it
+		c.Reply.BulkString(run.Body)
+		return true, nil
+	}
+	body, ok, err := s.eval.applier.store.OwnValue(nil, event.OwnScript, sha)
 	if ok {
 		c.Reply.Bulk(body)
 	} else {

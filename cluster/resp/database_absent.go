@@ -110,7 +110,8 @@ func (s *Server) replaceStandIn(ns *Namespace) (db *Namespace, problem string) {
 	return db, problem
 }
 
-// refusesWrite returns the error for a command that a closed database would refuse, else "".
+// refusesWrite returns the error for a command that a closed database would refuse, else "". It sets the call's
+// Scripting.Closed.
 func (s *Server) refusesWrite(ns *Namespace, k *call, replica bool) (problem string) {
 	if !k.needsOpen() {
 		return ""
@@ -124,7 +125,7 @@ func (s *Server) refusesWrite(ns *Namespace, k *call, replica bool) (problem str
 		}
 		role.asked, role.closed = true, closed
 	}
-	if ns.standIn.closed {
+	if k.Scripting.Closed = ns.standIn.closed; k.Scripting.Closed && !k.RunsWhenClosed() {
 		return closedRefusal(replica, k)
 	}
 	return ""
@@ -137,10 +138,13 @@ func (ls *lanes) runUnused(l *lane) {
 	db := srv.database(ns.Name, ns.Database)
 	for db == nil && len(l.calls) > 0 {
 		k := l.calls[0]
-		problem := srv.refusesWrite(ns, k, ls.replica)
+		problem, name := srv.refusesWrite(ns, k, ls.replica), k.Args[0]
 		ns.standIn.attachScriptOptions(k)
 		if problem == "" && !srv.opt.Unused.Answer(ns, l.partition, &k.Request) {
-			if db, problem = srv.createDatabase(ns.home(), ns.Database); problem == "" {
+			if k.Scripting.Closed { // no script may create the database
+				k.Args[0] = name // as the client sent it
+				problem = closedRefusal(ls.replica, k)
+			} else if db, problem = srv.createDatabase(ns.home(), ns.Database); problem == "" {
 				break
 			}
 		}

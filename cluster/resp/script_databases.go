@@ -186,6 +186,7 @@ func (rd *round) runInEach(all []*Namespace, spec *command.Spec, args [][]byte, 
 	rd.lanes.run()
 	replies := make([][]byte, len(all))
 	for i, whole := range wholes {
+		rd.noteUnstored(whole)
 		slices.SortStableFunc(whole.parts, func(a, b *call) int { return len(b.Reply.Buf) - len(a.Reply.Buf) })
 		replies[i] = bytes.Clone(joined(whole))
 	}

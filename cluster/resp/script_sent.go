@@ -10,8 +10,9 @@ import (
 	"github.com/zankv/zankv/cluster/command"
 )
 
-// sentScripts are the scripts that a namespace's clients have sent to this node with EVAL. EVALSHA may name them on
-// any connection and for any key, and some clients never send a script twice. So all partitions have to store them.
+// sentScripts are the scripts that a namespace's clients have sent to this node with EVAL, or have loaded while the
+// namespace was closed. EVALSHA may name them on any connection and for any key, and some clients never send a script
+// twice. So all partitions have to store them.
 //
 // The list is only a hint, because another node may flush the scripts. A leader then says that it lacks one
 // (command.Result.Unstored).
@@ -58,6 +59,16 @@ func (s *sentScripts) note(body []byte, failed bool) {
 	if failed {
 		s.retryLocked(body)
 		s.retryAt = time.Now().Add(spreadPause)
+	}
+}
+
+// postpone notes that a closed partition has loaded a script without storing it.
+func (s *sentScripts) postpone(body []byte) {
+	s.Lock()
+	known := s.known[maphash.Bytes(scriptSeed, body)]
+	s.Unlock()
+	if known || s.isNew(body) {
+		s.note(body, true)
 	}
 }
 
@@ -136,10 +147,18 @@ func (rd *round) spread(ns *Namespace, body []byte, hurried bool) bool {
 	return !failed
 }
 
-// noteUnstored has the scripts of a call stored again after the round.
+// noteUnstored has the scripts of a call stored again, if a partition has reported that it lacks one.
 func (rd *round) noteUnstored(k *call) {
+	for _, part := range k.parts {
+		rd.noteUnstored(part)
+	}
+	if !k.Unstored {
+		return
+	}
 	for _, q := range append([]command.Queued{{Spec: k.Spec, Args: k.Args}}, k.Queue...) {
-		if sendsScript(q.Spec) {
+		if q.Spec == scriptLoad {
+			rd.session.sentTo(k.ns).postpone(q.Args[2])
+		} else if sendsScript(q.Spec) {
 			rd.session.sentTo(k.ns).lacked(q.Args[1], q.Spec.Flags&command.Write != 0)
 			rd.scripts.unstored = k.ns
 		}

@@ -14,7 +14,7 @@ import (
 // A namespace that follows a primary in another cluster looks like a Redis replica while it is closed. That
 // holds only on its own port, because the original SDK matches the usual refusal.
 
-const readOnly = "READONLY You can't write against a read only replica."
+const readOnly = command.ErrReadOnly
 
 // Standby is the state of a namespace with Namespace.FollowsPrimary.
 type Standby struct {
@@ -38,7 +38,8 @@ func closedRefusal(replica bool, k *call) string {
 	return withCommandAndKey(command.ErrSyncerOnly, k.Args[0], firstKey(k))
 }
 
-// refuseFenced answers the writes of a lane whose namespace is fenced, and takes them out of it.
+// refuseFenced answers the writes of a lane whose namespace is fenced, and takes them out of it. Scripts count as
+// writes, because a leader that doesn't know of the fence would let them write.
 func (ls *lanes) refuseFenced(l *lane) {
 	if !l.ns.FollowsPrimary || !ls.srv.opt.Standby(l.ns.home()).Fenced {
 		return
@@ -54,7 +55,7 @@ func (ls *lanes) refuseFenced(l *lane) {
 	l.settled = len(l.calls) == 0
 }
 
-// needsOpen reports whether a closed namespace refuses the call.
+// needsOpen reports whether the call may write, which a closed namespace doesn't allow.
 func (k *call) needsOpen() bool {
 	flags := k.Spec.Flags
 	for i := range k.Queue {

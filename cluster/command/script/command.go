@@ -85,6 +85,9 @@ func (m *machine) runCommand() (problem string) {
 		return problem
 	case m.call.ReadOnly && spec.Flags&command.Write != 0:
 		return notFromReadOnly
+	case m.call.Closed && spec.Flags&(command.Write|command.MayWrite) == command.Write: // a replica allows PUBLISH
+		m.call.refused = true
+		return command.ErrReadOnly
 	case spec.Group == "stream" && command.BlockAt(args) > 0:
 		return "ERR " + string(args[0]) + " command is not allowed with BLOCK option from scripts"
 	}

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -15,6 +16,9 @@ const DefaultMemory = 256 << 20
 
 // ErrLimit ends a script that needs too much time or memory. The errors that wrap it are replies.
 var ErrLimit = errors.New("the script was ended and changed nothing")
+
+// ErrClosed ends a script that needs to write while command.Context.Closed is set. It has changed nothing.
+var ErrClosed = errors.New("script: the partition is closed to clients")
 
 // Error texts of EVAL. They are Redis's.
 const errReadOnlyCommand = "ERR Can not execute a script with write flag using *_ro command."
@@ -41,6 +45,8 @@ type Call struct {
 	Keys, Args [][]byte
 	// ReadOnly refuses commands that write.
 	ReadOnly bool
+	// Closed refuses them with the error of a Redis replica, which the script may catch.
+	Closed bool
 	// Now is the time for TIME, in ms since 1970. Random seeds math.random.
 	Now    int64
 	Random uint64
@@ -52,6 +58,20 @@ type Call struct {
 	// Time and Memory bound the run; 0 means the time in Limits, and DefaultMemory.
 	Time   time.Duration
 	Memory uint64
+
+	refused bool // Closed has refused a command
+}
+
+// endIfRefused calls run, and returns ErrClosed in place of a reply that passes on the refusal of a write. The
+// client then gets the same error as for any other write, which may make it look for the primary.
+func (c *Call) endIfRefused(run func(*Call) error) error {
+	from := len(c.Reply.Buf)
+	err := run(c)
+	if err == nil && c.refused && bytes.HasPrefix(c.Reply.Buf[from:], []byte("-"+command.ErrReadOnly)) {
+		c.Reply.Rewind(from)
+		return ErrClosed
+	}
+	return err
 }
 
 func (c *Call) timeLimit() time.Duration { return cmp.Or(c.Time, c.Limits.ScriptTime()) }
@@ -65,7 +85,7 @@ func (c *Call) memoryError() error {
 // newCall describes the run for the command of c. The host may use c for the script's commands.
 func newCall(c *command.Context, keys, args [][]byte, noWrites bool, host Host) *Call {
 	return &Call{
-		Keys: keys, Args: args, ReadOnly: isReadOnly(c) || noWrites,
+		Keys: keys, Args: args, ReadOnly: isReadOnly(c) || noWrites, Closed: c.Closed,
 		Now: c.Now, Random: c.Random, Database: c.Database, Limits: c.Limits, Host: host, Reply: c.Reply,
 	}
 }
@@ -75,15 +95,19 @@ func isReadOnly(c *command.Context) bool { return c.Spec.Flags&command.Write == 
 
 // Eval runs a script for EVAL or one of its variants, and appends its reply. A script's own error is
 // a reply. If Eval returns an error, it appended nothing, and the caller has to undo what the script
-// changed. Such an error wraps ErrLimit or comes from the Host.
+// changed. Such an error is ErrClosed, wraps ErrLimit or comes from the Host.
 func Eval(c *command.Context, s *Script, keys, args [][]byte, host Host) error {
-	if isReadOnly(c) && s.Declared && !s.NoWrites {
+	declaresWrites := s.Declared && !s.NoWrites
+	if isReadOnly(c) && declaresWrites {
 		c.Reply.Error(errReadOnlyCommand)
 		return nil
 	}
+	if c.Closed && declaresWrites {
+		return ErrClosed
+	}
 	m := takeMachine()
 	defer returnMachine(m)
-	return m.eval(s, newCall(c, keys, args, s.NoWrites, host))
+	return newCall(c, keys, args, s.NoWrites, host).endIfRefused(func(c *Call) error { return m.eval(s, c) })
 }
 
 func (m *machine) eval(s *Script, c *Call) error {

@@ -56,6 +56,9 @@ func (all Libraries) Call(c *command.Context, host Host) error {
 		c.Reply.Error(errReadOnlyCommand)
 		return nil
 	}
+	if c.Closed && !noWrites {
+		return ErrClosed
+	}
 	return l.call(f.Name, newCall(c, keys, args, noWrites, host))
 }
 
