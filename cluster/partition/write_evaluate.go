@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/command/script"
 	"github.com/zankv/zankv/cluster/engine"
 )
 
@@ -194,7 +195,7 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 	case ld.refuseAll(&req.Reply):
 		l.resolve(req, command.Answered)
 		return
-	case (ld.role.SyncerOnly || ld.fence == FenceRefuses) && needsOpen(req, flags):
+	case ld.refusesAsClosed(req, flags):
 		ld.refuseClient(l, req)
 		return
 	case flags&command.Write != 0 && lacksSpace(ld.group.Space(), req):
@@ -209,10 +210,11 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 		ld.proposer.closeBatch() // large content gets an event of its own
 	}
 	b := ld.openFenced()
-	if ld.fence != FenceOpen && needsOpen(req, flags) {
+	if ld.fence == FenceHolds && needsOpen(req, flags) || ld.refusesAsClosed(req, flags) {
 		l.postpone(req) // it is held or refused next
 		return
 	}
+	req.Scripting.Closed = ld.closedToClients() // only now, because openFenced may have read the fence again
 	before, own := len(b.ev.Mutations), len(b.ev.Own)
 	ld.evaluator.walks.evaluating = true
 	ctx, err := ld.misses.evaluate(l, req, b)
@@ -235,6 +237,9 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 		return
 	case errors.Is(err, errAlone):
 		ld.runAlone(l, req, b, before)
+		return
+	case errors.Is(err, script.ErrClosed):
+		ld.refuseClient(l, req)
 		return
 	case err != nil:
 		ld.failed(l, req, b, before, err)

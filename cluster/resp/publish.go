@@ -28,15 +28,14 @@ func publish(sharded bool) func(c *conn, args [][]byte) (problem string) {
 // publish sends the messages of a call that has its outcome: those of its scripts, or that of PUBLISH,
 // which gets its reply here. It also passes on the trace of its scripts.
 func (rd *round) publish(k *call) {
-	if k.Unstored {
-		rd.noteUnstored(k)
-	}
+	rd.noteUnstored(k)
 	if k.Trace != nil && rd.scripts.c != nil {
 		rd.scripts.c.followTrace(k)
 	}
 	if k.Outcome != command.Answered || len(k.Published) == 0 {
 		return
 	}
+	rd.session.needsMaster = true // a standby runs a script that only publishes
 	channels := rd.session.mu.home
 	if channels == "" {
 		channels = k.ns.home()
