@@ -172,6 +172,8 @@ func TestClosedClusterSendsPubSubAway(t *testing.T) {
 		for command, want := range map[string]bool{
 			"SUBSCRIBE news": true, "PSUBSCRIBE *": true, "SSUBSCRIBE news": true, "PUBLISH news 1": true, "GET k": false,
 			"UNWATCH": true, "WATCH k": false,
+			evalOf("return redis.call('GET', 'k')"): false, evalOf("return redis.call('DEL', 'k')"): true,
+			evalOf("return redis.call('PUBLISH', 'news', 1)"): true,
 		} {
 			if got := gone(talk(t, n, n.bound, command)); got != want {
 				t.Errorf("disconnected after %s: %v", command, got)

@@ -61,6 +61,22 @@ func TestSentScriptStaysKnown(t *testing.T) {
 	}
 }
 
+func TestScriptOfAClosedClusterIsStoredLater(t *testing.T) {
+	Run(t, Options{Partitions: 2, NoDriver: true}, func(c *Cluster) {
+		n := c.Nodes[0]
+		c.Must(n.Call(http.MethodPost, "/synceronly?enable=true", nil))
+		sha := n.Must("SCRIPT", "LOAD", "return 7")
+		n.Must("EVALSHA", sha, "1", c.Key(1, "k"))
+		c.Must(n.Call(http.MethodPost, "/synceronly?enable=false", nil))
+		c.Sleep(2 * time.Second)
+		n.Must("EVALSHA", sha, "1", c.Key(1, "k"))
+		for p := range 2 {
+			handOver(c, p)
+			c.Nodes[1].Must("EVALSHA", sha, "1", c.Key(p, "k"))
+		}
+	})
+}
+
 func TestWritersPassLoopingScripts(t *testing.T) {
 	const body = "while redis.call('GET', 'lock') do end return redis.call('INCR', 'ran')"
 	short := func(_ *Node, o *datanode.Options) { o.Limits.Script = 100 * time.Millisecond }
