@@ -73,6 +73,6 @@
 //
 // # Crash safety
 //
-// The package stores nothing on disk. SCAN cursors die with the process, and clients then get an
-// error.
+// The package stores nothing on disk. SCAN cursors die with the process, and their scans then begin
+// again.
 package resp
