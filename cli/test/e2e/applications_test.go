@@ -1,9 +1,11 @@
 package e2e
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -20,16 +22,21 @@ type application struct {
 	line    []string // the command line, before the program
 }
 
-// run runs the program against a server, with further variables in its environment.
-func (a application) run(t *testing.T, addr string, env ...string) {
-	t.Helper()
-	args := append(a.line[1:], filepath.Join("testdata", "applications", a.program))
-	cmd := exec.CommandContext(boundedForPrograms(t), a.line[0], args...)
+// command returns the program's command for a server, with further variables in its environment.
+func (a application) command(ctx context.Context, addr string, env ...string) *exec.Cmd {
+	args := slices.Concat(a.line[1:], []string{filepath.Join("testdata", "applications", a.program)})
+	cmd := exec.CommandContext(ctx, a.line[0], args...)
 	cmd.Env = append(os.Environ(), a.env, "ADDRESS="+addr, "PYTHONDONTWRITEBYTECODE=1")
 	cmd.Env = append(cmd.Env, env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // with the workers that it starts
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	if out, err := cmd.CombinedOutput(); err != nil {
+	return cmd
+}
+
+// run runs the program to its end.
+func (a application) run(t *testing.T, addr string, env ...string) {
+	t.Helper()
+	if out, err := a.command(boundedForPrograms(t), addr, env...).CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

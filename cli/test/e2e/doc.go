@@ -7,7 +7,8 @@
 //	                   files run go-redis, redis-py, ioredis, Jedis and Redis's own tools on a
 //	                   suite of all types, and every library with its default settings.
 //	                   clients_restart_test.go restarts the nodes under cluster clients
-//	applications_test.go  Celery, Sidekiq, BullMQ and others, which use Redis
+//	applications_test.go  Celery, Sidekiq, BullMQ and others, which use Redis.
+//	                   applications_failover_test.go kills and freezes the leader under them
 //	follow_test.go     applications and topics that follow a switch to another cluster
 //	routes_test.go     which port answers which command, on which node
 //	feed_test.go       zankv-cdc tail
