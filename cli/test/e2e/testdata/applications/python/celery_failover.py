@@ -19,7 +19,7 @@ def produce():
         try:
             report.delay(int(line))
             print("ok", flush=True)
-        except Exception as error:
+        except Exception as error:  # noqa: BLE001 (the test reports every kind)
             print(repr(error), flush=True)
 
 

@@ -16,7 +16,7 @@ def produce(queue):
         try:
             queue.enqueue(report, int(line))
             print("ok", flush=True)
-        except Exception as error:
+        except Exception as error:  # noqa: BLE001 (the test reports every kind)
             print(repr(error), flush=True)
 
 
