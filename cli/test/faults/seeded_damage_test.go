@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -59,7 +60,22 @@ func (s *storm) damageLog(r *rand.Rand) string {
 		return fmt.Sprintf("kill %s, and remove its log", n)
 	}
 	name, _ := s.garble(r, filepath.Join(dir, "*"))
+	s.garbledLogs[n] = true
 	return fmt.Sprintf("kill %s, and garble its log file %q", n, name)
+}
+
+// restartGarbled restarts a node once if it reports the damage to its log. It would show that warning for an hour. If
+// the damaged file is still in use, the warning comes back.
+func (s *storm) restartGarbled() {
+	for _, n := range s.Nodes {
+		var report string
+		_ = n.Call(http.MethodGet, "/health", &report) // with other findings, the status isn't 200
+		if s.garbledLogs[n] && strings.Contains(report, string(health.LogDamaged)) {
+			delete(s.garbledLogs, n)
+			s.note("restart " + n.Name + ", which reports the damage to its log")
+			n.Restart()
+		}
+	}
 }
 
 func (s *storm) damageStore(r *rand.Rand) string {

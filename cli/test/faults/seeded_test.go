@@ -62,9 +62,11 @@ type storm struct {
 	drains  []string     // paths of all drains that the driver was asked for
 	harmed  []*stormHarm // replicas that don't count as intact
 	altered []stormAlteration
-	outage  time.Time // the end of the last fault that took a node out of reach
-	wanted  stormWanted
-	growth  stormGrowth
+	// garbledLogs has the nodes with a garbled file in their log.
+	garbledLogs map[*Node]bool
+	outage      time.Time // the end of the last fault that took a node out of reach
+	wanted      stormWanted
+	growth      stormGrowth
 	// A restored etcd takes checkpoints back. A short log may have dropped the events after them.
 	shortLog, restored bool
 	busy               map[string]bool // the things that a lasting fault occupies
@@ -86,6 +88,7 @@ type stormEnd struct {
 
 func newStorm(seed uint64) *storm {
 	s := &storm{seed: seed, random: rand.New(rand.NewPCG(seed, 0)), busy: map[string]bool{}, wanted: stormWanted{}}
+	s.garbledLogs = map[*Node]bool{}
 	for _, i := range s.random.Perm(len(stormKinds))[:4+s.random.IntN(len(stormKinds)-3)] {
 		s.kinds = append(s.kinds, stormKinds[i])
 	}
@@ -173,6 +176,7 @@ func (s *storm) repaired() error {
 	if err := s.Equal(); err != nil {
 		return err
 	}
+	s.restartGarbled()
 	return s.green()
 }
 
