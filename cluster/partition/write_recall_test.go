@@ -140,8 +140,11 @@ func TestLaneEndsAtAWriteInDoubt(t *testing.T) {
 		m := c.leader()
 		pause(int(untilTick(0, m.replica.opts.Clock()).Milliseconds()) + 450) // 50 ms before the housekeeping
 		c.isolate(m, true)
-		lane := m.ticket(1, "set a "+strings.Repeat("x", 100), "dbsize")
-		m.submit(lane.Requests...)
+		lane := m.ticket(1, "set a x", "dbsize")
+		done := m.pending(lane.Requests...)
+		pause(51)
+		must(t, m.replica.do(t.Context(), func() { m.replica.lead.retry = true })) // while the lease still holds
+		answered(t, "the lane", done)
 		wantOutcomes(t, lane, command.Unknown, command.Elsewhere)
 	})
 }
@@ -183,7 +186,8 @@ func TestLongReplies(t *testing.T) {
 		lost := m.ticket(3, fmt.Sprintf(script, 1, receiptReply))
 		m.submit(full.Requests...)
 		m.submit(lost.Requests...)
-		c.wantRecalled(full, command.Decided, fmt.Sprintf("$%d\r\n%s\r\n", receiptReply-100, strings.Repeat("r", receiptReply-100)))
+		long := strings.Repeat("r", receiptReply-100)
+		c.wantRecalled(full, command.Decided, fmt.Sprintf("$%d\r\n%s\r\n", len(long), long))
 		c.wantRecalled(lost, command.Decided, "")
 
 		var lanes []*command.Ticket
