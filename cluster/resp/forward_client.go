@@ -366,7 +366,8 @@ func (p *nodeStream) overdue(now, waiting time.Time) (late []*flight) {
 				fl.until = limit
 			}
 		}
-		if !fl.until.IsZero() && fl.until.Before(now) || !fl.sent && fl.since.Before(waiting) || fl.outrun && fl.harmless() {
+		due := !fl.until.IsZero() && fl.until.Before(now)
+		if due || !fl.sent && fl.since.Before(waiting) || fl.outrun && fl.harmless() {
 			delete(p.mu.flights, id)
 			late = append(late, fl)
 		}

@@ -26,9 +26,9 @@ const (
 	noReplyText = "UNKNOWN the write took effect, but its reply was lost with the leader's answer; don't repeat it"
 )
 
-// recaller decides the flights whose writes are in doubt. It asks the partition's leader, which ends the lanes and looks
-// for their receipts in its log. One question is on its way for each partition and term, so the log is read once for
-// many lanes.
+// recaller decides the flights whose writes are in doubt. It asks the partition's leader, which ends the lanes and
+// looks for their receipts in its log. One question is on its way for each partition and term, so the log is read once
+// for many lanes.
 type recaller struct {
 	f  *forwarder
 	mu struct {
@@ -123,7 +123,8 @@ var (
 	errNotHere  = status.Error(codes.Unavailable, "this node has no replica of the partition")
 )
 
-// ask asks the leader, which may be this node, and returns a verdict for each flight. It gives up when elected is closed.
+// ask asks the leader, which may be this node, and returns a verdict for each flight. It gives up when elected is
+// closed.
 func (r *recaller) ask(key recallKey, flights []*flight, elected <-chan struct{}) ([]*forwardpb.Verdict, error) {
 	s := r.f.srv
 	ctx, cancel := context.WithDeadline(r.f.ctx, flights[0].until)

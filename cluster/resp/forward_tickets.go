@@ -69,5 +69,7 @@ func ticketOf(sender uint64, w *forwardpb.Lane, reqs []*command.Request) *comman
 	if w.TicketPartitions == 0 {
 		return nil
 	}
-	return &command.Ticket{Sender: sender, Number: w.Id, Term: w.Term, History: w.History, After: w.After, Requests: reqs}
+	return &command.Ticket{
+		Sender: sender, Number: w.Id, Term: w.Term, History: w.History, After: w.After, Requests: reqs,
+	}
 }

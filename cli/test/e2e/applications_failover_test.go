@@ -29,7 +29,8 @@ func TestJobsOutliveLeaders(t *testing.T) {
 		applications = append(applications, application{"ruby/sidekiq_failover.rb", "", []string{"ruby"}})
 	}
 	c := ownCluster(t, processes.Options{
-		Nodes: 3, Partitions: 1, Replicas: 3, Configure: func(_ int, c *config.Config) { c.LeaderReturnSeconds = new(int64) },
+		Nodes: 3, Partitions: 1, Replicas: 3,
+		Configure: func(_ int, c *config.Config) { c.LeaderReturnSeconds = new(int64) },
 	})
 	follower, victims := c.Nodes[0], c.Nodes[1:]
 	var queues []*jobQueue

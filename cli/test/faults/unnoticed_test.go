@@ -18,7 +18,8 @@ import (
 	"github.com/zankv/zankv/cdc/feed/feedpb"
 )
 
-// leaderFault strikes the leader of the first partition, and returns when the fault has ended. A majority stays connected.
+// leaderFault strikes the leader of the first partition, and returns when the fault has ended. A majority
+// stays connected.
 type leaderFault func(ts *tallies, leader *Node)
 
 // lasting is a fault that lasts until the clients of the other nodes go on.
@@ -92,8 +93,8 @@ func makeLeader(c *Cluster, to *Node) {
 	})
 }
 
-// strike runs a fault under tallies, and returns their longest pause. The lines take time, so that the fault meets writes
-// on each step of their way.
+// strike runs a fault under tallies, and returns their longest pause. The lines take time, so that the fault meets
+// writes on each step of their way.
 func strike(c *Cluster, r *rand.Rand, fault leaderFault) time.Duration {
 	for _, n := range c.Nodes {
 		n.SetLines(10*time.Millisecond, 0)
@@ -205,7 +206,8 @@ func TestWriteStaysUnknownWithoutAMajority(t *testing.T) {
 		sender, follower := withoutReplica(c), c.Followers(0)[0]
 		reply, began := loseAnswer(c, sender, "INCR", "n"), time.Now()
 		follower.Kill()
-		if got := reply(); !strings.HasSuffix(got, "no leader could be asked for it") || time.Since(began) > 11*time.Second {
+		got := reply()
+		if !strings.HasSuffix(got, "no leader could be asked for it") || time.Since(began) > 11*time.Second {
 			c.T.Errorf("got %q after %v", got, time.Since(began))
 		}
 		if got, want := recalled(c), (map[string]int{"ran": 0, "not_run": 0, "unknown": 1}); !maps.Equal(got, want) {
@@ -287,7 +289,9 @@ func inGrowth(partitions int, r *rand.Rand, fault leaderFault) leaderFault {
 func TestClientsDontNoticeALeadersDeathInAGrowth(t *testing.T) {
 	r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	for range testkit.Rounds(t, 2) {
-		Run(t, Options{Nodes: 4, Partitions: 2}, func(c *Cluster) { strike(c, r, inGrowth(4, r, leaderFaults["killed"])) })
+		Run(t, Options{Nodes: 4, Partitions: 2}, func(c *Cluster) {
+			strike(c, r, inGrowth(4, r, leaderFaults["killed"]))
+		})
 	}
 }
 

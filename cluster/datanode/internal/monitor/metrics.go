@@ -61,7 +61,7 @@ var (
 	forwardedTotal    = metric.Desc("forwarded_total", "Requests sent on to the partition's leader")
 	confirmedTotal    = metric.Desc("confirmed_reads_total", "Reads answered here after the partition's leader had confirmed the replica's state")
 	forwardLostTotal  = metric.Desc("forward_lost_total", "Forwarded writes whose answer was lost")
-	recalledTotal     = metric.Desc("forward_recalled_total", "Forwarded writes in doubt, by what the log says", "outcome")
+	recalledTotal     = metric.Desc("forward_recalled_total", "Forwarded writes that were in doubt", "outcome")
 	netInTotal        = metric.Desc("net_in_bytes_total", "Bytes from clients")
 	netOutTotal       = metric.Desc("net_out_bytes_total", "Bytes to clients")
 	protocolErrors    = metric.Desc("protocol_errors_total", "Connections closed for malformed input")
