@@ -156,6 +156,7 @@ func (s *storm) run(c *Cluster) {
 	sales.check()
 	tallies.end()
 	s.checkCanaries()
+	s.removePaused()
 	s.Driver.SetReplicas(3)
 	s.Sleep(time.Second)
 	s.Within(stormRecovery, "three replicas", s.Settled)

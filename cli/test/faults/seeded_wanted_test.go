@@ -78,6 +78,17 @@ func (s *storm) checkWanted() {
 	}
 }
 
+// removePaused removes the paused changefeeds. The driver keeps a replica whose log alone has changes for one.
+func (s *storm) removePaused() {
+	states, _, err := listFeeds(s.Nodes[0])
+	s.Must(err)
+	for name, state := range states {
+		if state == changefeed.Paused {
+			s.Must(s.Nodes[0].Changefeed("remove", name))
+		}
+	}
+}
+
 // acceptGaps follows the manual on etcd. It ends no other kind of warning.
 func acceptGaps(n *Node, id string) error {
 	return n.Changefeeds(func(ctx context.Context, client *admin.Client) error {

@@ -265,7 +265,7 @@ func (s *storm) demandNoErrors() {
 	}
 }
 
-// mayGrow reports whether the run has left no obstacle to a growth, such as a paused changefeed.
+// mayGrow reports whether the run has left no obstacle to a growth.
 func (s *storm) mayGrow(partitions int) bool {
 	var report struct{ Obstacles []any }
 	err := s.Driver.Call(http.MethodPost, growPath(partitions)+"&dry_run=true", &report)
