@@ -60,13 +60,10 @@ var elementScanDomains = map[byte][]string{
 }
 
 // checkElementScan compares a scan of elements from its beginning to its end. Errors must be equal
-// byte for byte. A cursor other than 0 was never returned, so we may answer it with an error.
+// byte for byte.
 func checkElementScan(p *pair, args [][]byte) {
 	p.tb.Helper()
 	got, want := p.ours.Do(args...), p.oracle.Do(args...)
-	if len(args) > 2 && len(bytes.Trim(args[2], "-+0123456789")) == 0 && len(bytes.Trim(args[2], "-+0")) > 0 && got[0] == '-' {
-		return
-	}
 	if got[0] == '-' || want[0] == '-' {
 		if !bytes.Equal(got, want) {
 			p.failed(args, got, want)
