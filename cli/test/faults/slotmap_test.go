@@ -30,7 +30,6 @@ func clusterClient(c *Cluster, n *Node) *redis.Client {
 // mappedSlots returns the number of slots that have a master in CLUSTER SLOTS, SHARDS and NODES.
 func mappedSlots(ctx context.Context, client *redis.Client) (counts [3]int, err error) {
 	pipe := client.Pipeline()
-	//lint:ignore SA1019 clients still send it
 	slots, shards, nodes := pipe.ClusterSlots(ctx), pipe.ClusterShards(ctx), pipe.ClusterNodes(ctx)
 	if _, err := pipe.Exec(ctx); err != nil {
 		return counts, err
@@ -174,7 +173,7 @@ func offers(at, n *Node) (replies []string) {
 		note("SHARDS", address(int(node.Port)) == addr && node.Health == "online")
 	}
 	note("NODES", slices.ContainsFunc(strings.Split(client.ClusterNodes(ctx).Val(), "\n"), healthy))
-	note("REPLICAS", slices.ContainsFunc(client.ClusterSlaves(ctx, slots[0].Nodes[0].ID).Val(), healthy))
+	note("REPLICAS", slices.ContainsFunc(client.ClusterReplicas(ctx, slots[0].Nodes[0].ID).Val(), healthy))
 	sentinels := connectedTo(c, at, sentinelPort)("SENTINEL", "SENTINELS", Namespace)
 	note("SENTINELS", strings.Contains(sentinels, fmt.Sprintf(" port %d ", n.firstPort+sentinelPort)))
 	return replies
