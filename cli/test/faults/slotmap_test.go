@@ -173,7 +173,8 @@ func offers(at, n *Node) (replies []string) {
 		note("SHARDS", address(int(node.Port)) == addr && node.Health == "online")
 	}
 	note("NODES", slices.ContainsFunc(strings.Split(client.ClusterNodes(ctx).Val(), "\n"), healthy))
-	note("REPLICAS", slices.ContainsFunc(client.ClusterReplicas(ctx, slots[0].Nodes[0].ID).Val(), healthy))
+	replicas, _ := client.Do(ctx, "CLUSTER", "REPLICAS", slots[0].Nodes[0].ID).StringSlice() // an error lists none
+	note("REPLICAS", slices.ContainsFunc(replicas, healthy))
 	sentinels := connectedTo(c, at, sentinelPort)("SENTINEL", "SENTINELS", Namespace)
 	note("SENTINELS", strings.Contains(sentinels, fmt.Sprintf(" port %d ", n.firstPort+sentinelPort)))
 	return replies
