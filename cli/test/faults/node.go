@@ -131,7 +131,8 @@ func (n *Node) options(p *process, disk *mount) datanode.Options {
 	opts.OpenEngine, opts.EngineName, opts.Drivers = n.noting(disk.openEngine), "test", p.etcd.Drivers()
 	opts.LogFS, opts.LogSegmentBytes, opts.ProbeDisk = logFS{wal.OS, disk}, 64<<10, true
 	opts.Clock = func() time.Time { return time.Now().Add(n.ClockOffset()) }
-	opts.HandOver, opts.LeaderReturn = 15*time.Second, datanode.ReturnInWaves // as in the default configuration
+	// Scenes rely on a leader staying for 20 s, also if another node is preferred. The seeded run has the default.
+	opts.HandOver, opts.LeaderReturn = 15*time.Second, 10*time.Second
 	if tune := n.c.opts.Node; tune != nil {
 		tune(n, &opts)
 	}

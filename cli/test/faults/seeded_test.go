@@ -107,7 +107,7 @@ func (s *storm) options() Options {
 		if misses {
 			o.Memory.RowCache, o.Memory.LogCache = -1, 2<<10
 		}
-		o.Scrub.Period = 30 * time.Second
+		o.Scrub.Period, o.LeaderReturn = 30*time.Second, datanode.ReturnInWaves
 		if s.shortLog {
 			o.Retention = partition.Retention{Age: time.Second, Bytes: 1 << 10}
 		}
