@@ -99,6 +99,11 @@ func TestInterruptedIndexChangeIsCompleted(t *testing.T) {
 			second.Disk.Thaw()
 			second.Start()
 			c.Await("all replicas", c.Settled)
+			// The first node has waited for the second in vain, and refuses its commands until it is connected again.
+			c.Await("the line to "+second.Name, func() error {
+				_, err := first.Do("EXISTS", key)
+				return err
+			})
 		}
 		first.Must("HSET", key, "n", "1")
 		interrupt("FT.CREATE x SCHEMA n NUMERIC")
