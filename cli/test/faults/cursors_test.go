@@ -132,6 +132,7 @@ func TestClusterScanBeginsAgainAfterAGrowth(t *testing.T) {
 		}
 		do, found := connectedTo(c, n, clusterPort), map[string]bool{}
 		cursor := strings.Fields(do("SCAN", "0", "COUNT", "1"))[0]
+		awaitGrowable(c, 4)
 		c.Driver.Grow(4)
 		awaitGrown(c, 4)
 		if c.Leader(1) == n {

@@ -23,6 +23,22 @@ func order(c *Cluster) meta.Growing {
 	return meta.Growing{}
 }
 
+// mayGrow returns the obstacles that a dry run of a growth finds.
+func mayGrow(c *Cluster, partitions int) error {
+	var report growth.Report
+	err := c.Driver.Call(http.MethodPost, growPath(partitions)+"&dry_run=true", &report)
+	if err == nil && len(report.Obstacles) > 0 {
+		err = fmt.Errorf("obstacles: %v", report.Obstacles)
+	}
+	return err
+}
+
+// awaitGrowable waits until the driver has seen all replicas follow. Right after the first election it may not have.
+func awaitGrowable(c *Cluster, partitions int) {
+	c.T.Helper()
+	c.Await("a growth without obstacles", func() error { return mayGrow(c, partitions) })
+}
+
 // awaitGrown waits until all replicas of so many partitions serve, and the nodes have no copies left.
 func awaitGrown(c *Cluster, partitions int) {
 	c.T.Helper()

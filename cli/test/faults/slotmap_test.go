@@ -95,6 +95,7 @@ func TestEveryMapHasAllSlots(t *testing.T) {
 			c.Sleep(8 * time.Second)
 		},
 		"growth": func(c *Cluster) {
+			awaitGrowable(c, 4)
 			c.Driver.Grow(4)
 			awaitGrown(c, 4)
 		},

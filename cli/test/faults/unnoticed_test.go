@@ -255,7 +255,7 @@ func (s *storm) demandNoErrors() {
 	for round := range leaderFaultRounds {
 		name := stormPick(s.random, names)
 		fault := leaderFaults[name]
-		if to := 2 * len(s.Groups()); round == 0 && s.mayGrow(to) {
+		if to := 2 * len(s.Groups()); round == 0 && to <= stormPartitions && mayGrow(s.Cluster, to) == nil {
 			name, fault = name+", in a growth", inGrowth(to, s.random, fault)
 		}
 		s.note("the leader's fault: " + name)
@@ -263,13 +263,6 @@ func (s *storm) demandNoErrors() {
 		s.Within(stormRecovery, "the repair", s.Settled)
 		s.Sleep(stormCatchUp) // a node whose disk has hung doesn't lead at once
 	}
-}
-
-// mayGrow reports whether the run has left no obstacle to a growth.
-func (s *storm) mayGrow(partitions int) bool {
-	var report struct{ Obstacles []any }
-	err := s.Driver.Call(http.MethodPost, growPath(partitions)+"&dry_run=true", &report)
-	return err == nil && len(report.Obstacles) == 0 && partitions <= stormPartitions
 }
 
 // inGrowth makes a fault begin while the namespace grows, at the latest when its partitions are sealed.
@@ -290,6 +283,7 @@ func TestClientsDontNoticeALeadersDeathInAGrowth(t *testing.T) {
 	r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	for range testkit.Rounds(t, 2) {
 		Run(t, Options{Nodes: 4, Partitions: 2}, func(c *Cluster) {
+			awaitGrowable(c, 4)
 			strike(c, r, inGrowth(4, r, leaderFaults["killed"]))
 		})
 	}
