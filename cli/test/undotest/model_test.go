@@ -215,7 +215,7 @@ func (m *model) check(options string, truncated bool) {
 		if truncated && unknown || len(k.built) > 0 {
 			left[k] = true
 		}
-		if !(truncated && unknown) && strings.HasPrefix(line, "leave") != left[k] {
+		if !(truncated && unknown) && strings.Contains(text, `leave "`+k.name+`"`) != left[k] {
 			m.Fatalf("got %q, but built on damage are %v after\n%s", line, k.built, strings.Join(m.story[k], "\n"))
 		}
 	}
@@ -226,7 +226,9 @@ func (m *model) check(options string, truncated bool) {
 	m.compare("after undo", unchanged)
 	m.apply(0)
 	m.compare("after apply", func(k *modelKey) registers {
-		if left[k] {
+		if regexp.MustCompile(`leave "` + k.name + `".*of some elements`).MatchString(text) {
+			maps.DeleteFunc(k.saved, func(name, _ string) bool { return k.built[name] })
+		} else if left[k] {
 			return k.now
 		}
 		return k.repaired()

@@ -61,23 +61,26 @@ func found(pattern, text string) map[string]bool {
 
 func (s *site) leftKeys() map[string]bool { return found(`(?m)^leave "(.*?)"`, s.file("undo.txt")) }
 
-// TestPairs follows each write command with each other one of its type.
+// TestPairs follows each write command, and each flush, with each write of its type.
 func TestPairs(t *testing.T) {
 	for name, f := range families {
-		t.Run(name, func(t *testing.T) { withSite(t, 1, func(s *site) { s.playPairs(f) }) })
+		for kind, bad := range map[string]string{"": forAllTypes + f.writes, "-db": "flushdb", "-all": "flushall"} {
+			t.Run(name+kind, func(t *testing.T) { withSite(t, 1, func(s *site) { s.playPairs(f, commandsIn(bad)) }) })
+		}
 	}
 }
 
-func (s *site) playPairs(f family) {
+func (s *site) playPairs(f family, damage []string) {
 	var before, bad, later, keys []string
 	all := commandsIn(forAllTypes + f.writes)
-	for i := range len(all) * len(all) {
+	for i := range len(damage) * len(all) {
 		k, l := fmt.Sprint("p:", i, "k"), fmt.Sprint("p:", i, "l")
 		of := strings.NewReplacer("K", k, "L", l, "T", far).Replace
 		before, keys = append(before, commandsIn(of(f.before))...), append(keys, k, l)
-		bad, later = append(bad, of(all[i/len(all)])), append(later, of(all[i%len(all)]))
+		bad, later = append(bad, of(damage[i/len(all)])), append(later, of(all[i%len(all)]))
 	}
 	s.pipe(oracle, append(before, later...))
+	want := s.contents(oracle, keys) // FLUSHALL empties the oracle too
 	s.pipe(0, before)
 	from := s.moment()
 	s.pipe(0, bad)
@@ -86,7 +89,7 @@ func (s *site) playPairs(f family) {
 	logged := found(`(p:\d+[kl])`, s.run(0, "zankv-cdc tail --format text --from "+until))
 	s.undo(6, "--from "+from+" --until "+until, "later writes that changed nothing")
 	s.apply(0)
-	got, want, left := s.contents(0, keys), s.contents(oracle, keys), s.leftKeys()
+	got, left := s.contents(0, keys), s.leftKeys()
 	for i, key := range keys {
 		if got[i] != want[i] && !left[key] && logged[key] {
 			s.Errorf("%s; %s: %s is %.60q, want %.60q", bad[i/2], later[i/2], key, got[i], want[i])

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"time"
 
@@ -97,18 +98,27 @@ func (r *run) keep(o *Outcome, now *sight) *Change {
 	return change
 }
 
+// patch carries out a line that changes some registers.
+func patch(o *Outcome, p *plan.Patch, old Content) *Change {
+	rest, created := old.remainder(p)
+	switch {
+	case rest == nil:
+		o.Left = ErrChanged.Error()
+		return nil
+	case created > 0:
+		o.Left = fmt.Sprintf("%v in %d of these elements; the others are written", ErrChanged, created)
+	}
+	if rest.Expiry == nil && len(rest.Elements) == 0 {
+		o.Equal = created == 0
+		return nil
+	}
+	return patchChange(o.Entry.Key, rest)
+}
+
 // put carries out a line that has its content.
 func put(o *Outcome, old Content) *Change {
 	if p := o.Entry.Patch; p != nil {
-		switch shown := old.shows(p); {
-		case shown[plan.After]:
-			o.Equal = true
-		case shown[plan.Before]:
-			return patchChange(o.Entry.Key, p)
-		default:
-			o.Left = ErrChanged.Error()
-		}
-		return nil
+		return patch(o, p, old)
 	}
 	wanted := Content{Dump: o.Entry.Dump, ExpireAt: o.Entry.ExpireAt}
 	switch sum := old.Sum(); {

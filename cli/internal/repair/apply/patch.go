@@ -2,7 +2,6 @@ package apply
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -35,11 +34,12 @@ type guard struct {
 	reply string
 }
 
-// shows reports whether a content has a patch's registers as they are before it, and as they are after it.
-func (c *Content) shows(p *plan.Patch) (states [2]bool) {
+// remainder returns the part of a patch that a content still needs, or nil if the content contradicts it. created
+// counts the elements that it leaves out, because the patch adds them and a client has been first.
+func (c *Content) remainder(p *plan.Patch) (rest *plan.Patch, created int) {
 	v, err := rdb.Decode(c.Dump, MaxPayload)
 	if err != nil || v.Type != p.Type {
-		return states
+		return nil, 0
 	}
 	has := make(map[string]*plan.Element, len(p.Elements))
 	for _, e := range p.Elements {
@@ -50,11 +50,24 @@ func (c *Content) shows(p *plan.Patch) (states [2]bool) {
 			has[string(item.Name)] = plan.NewElement(item.Value, item.Score)
 		}
 	}
-	for i := range states {
-		differs := func(e plan.ElementChange) bool { return !e.States[i].Equal(has[string(e.Name)]) }
-		states[i] = (p.Expiry == nil || p.Expiry[i] == c.ExpireAt) && !slices.ContainsFunc(p.Elements, differs)
+	rest = &plan.Patch{Type: p.Type}
+	if p.Expiry != nil && p.Expiry[plan.After] != c.ExpireAt {
+		if rest.Expiry = p.Expiry; p.Expiry[plan.Before] != c.ExpireAt {
+			return nil, 0
+		}
 	}
-	return states
+	for _, e := range p.Elements {
+		switch present := has[string(e.Name)]; {
+		case e.States[plan.After].Equal(present):
+		case e.States[plan.Before].Equal(present):
+			rest.Elements = append(rest.Elements, e)
+		case e.States[plan.Before] == nil:
+			created++
+		default:
+			return nil, 0
+		}
+	}
+	return rest, created
 }
 
 // patchChange returns the change that makes a patch.

@@ -52,6 +52,11 @@ func (d *doubt) noteRepair(present, future *content) {
 	}
 }
 
+// remains reports whether the doubt concerns more than the elements that spare has taken out of it.
+func (d *doubt) remains() bool {
+	return len(d.elements) > 0 || d.whole != nil || d.expireAt != nil || d.skipper != ""
+}
+
 // keepWhole takes a content whose body doesn't change any more.
 func (d *doubt) keepWhole(earlier content) {
 	if d.whole == nil {

@@ -1,13 +1,14 @@
 package undo
 
 import (
+	"fmt"
 	"maps"
 
 	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
 )
 
-// A patch is one run of a script. A larger difference is written as a whole key.
+// A patch is one run of a script. A larger difference takes several lines.
 const mostPatched, mostPatchBytes = 20_000, 8 << 20
 
 // patchable reports whether a key can get from one content to another, whatever happens to its other registers.
@@ -16,26 +17,40 @@ func patchable(from, to *content) bool {
 	return from.exists() && from.kind == to.kind && (divided(from.kind) || from.expireAt != 0 && from.sameValue(to))
 }
 
-// patchBetween returns nil if the whole key has to be written.
-func patchBetween(from, to *content) *plan.Patch {
+// patchesBetween returns nil if the whole key has to be written.
+func patchesBetween(from, to *content) []*plan.Patch {
 	if !patchable(from, to) {
 		return nil
 	}
-	p, names := &plan.Patch{Type: from.kind}, differing(from, to)
-	if len(names) > mostPatched {
-		return nil
-	}
+	p, size := &plan.Patch{Type: from.kind}, 0
 	if from.expireAt != to.expireAt {
 		p.Expiry = &[2]int64{from.expireAt, to.expireAt}
 	}
-	for _, name := range names {
-		states := [2]*plan.Element{from.elements[name].inPatch(), to.elements[name].inPatch()}
+	all := []*plan.Patch{p}
+	for _, name := range differing(from, to) {
+		if len(p.Elements) == mostPatched || size > mostPatchBytes {
+			p, size = &plan.Patch{Type: from.kind}, 0
+			all = append(all, p)
+		}
+		old, next := from.elements[name], to.elements[name]
+		states := [2]*plan.Element{old.inPatch(), next.inPatch()}
 		p.Elements = append(p.Elements, plan.ElementChange{Name: []byte(name), States: states})
+		size += len(name) + len(old.value) + len(next.value) + elementBytes
 	}
-	if p.Size() > mostPatchBytes {
+	// Without a lasting element, the key could become empty between two patches, and lose its expiry.
+	if len(all) > 1 && !shareElement(from, to) {
 		return nil
 	}
-	return p
+	return all
+}
+
+func shareElement(a, b *content) bool {
+	for name := range a.elements {
+		if b.elements[name].exists {
+			return true
+		}
+	}
+	return false
 }
 
 func (e element) inPatch() *plan.Element {
@@ -69,27 +84,33 @@ func rebase(from, to, present *content) *content {
 	return &future
 }
 
-// lineFor returns the line that leads from one content to another, which is nil if there is none to offer. left is the
-// reason for a leave line, or "".
-func lineFor(from, to *content, left string) (e *plan.Entry, err error) {
-	e = &plan.Entry{Choice: plan.Leave}
+// linesFor returns the lines that lead from one content to another, which is nil if there is none to offer. left is
+// the reason for a leave line, or "".
+func linesFor(from, to *content, left string) (lines []*plan.Entry, err error) {
+	e := &plan.Entry{Choice: plan.Leave}
 	switch {
 	case to == nil:
 		e.Note = left + "; now: " + describe(from, &content{})
-		return e, nil
+		return []*plan.Entry{e}, nil
 	case left != "":
 		e.Note = left + "; now: " + describe(from, to) + "; with put: " + describe(to, from)
 	default:
 		e.Choice, e.Note = plan.Put, "now: "+describe(from, to)+"; future: "+describe(to, from)
 	}
-	if e.Patch = patchBetween(from, to); e.Patch != nil {
-		e.Sum = e.Patch.Sum()
-		return e, nil
+	if patches := patchesBetween(from, to); patches != nil {
+		for i, p := range patches {
+			part := *e
+			if part.Patch, part.Sum = p, p.Sum(); len(patches) > 1 {
+				part.Note += fmt.Sprintf("; part %d of %d", i+1, len(patches))
+			}
+			lines = append(lines, &part)
+		}
+		return lines, nil
 	}
 	old := apply.Content{ExpireAt: from.expireAt}
 	if old.Dump, err = from.dump(); err == nil {
 		e.Dump, err = to.dump()
 	}
 	e.Sum, e.ExpireAt = old.Sum(), to.expireAt
-	return e, err
+	return []*plan.Entry{e}, err
 }

@@ -103,22 +103,23 @@ func (p *planner) write(t *timeline, read *apply.Content, now int64) error {
 		return err
 	}
 	present.dropExpired(now)
+	spared := spare(t, present, now)
 	future, left := decide(t, present, now)
 	if read.TooLarge || future != nil && future != present && !p.limits.admit(future) {
 		future, left = nil, tooLarge
 	}
 	fate := fateOf(present, future, left)
 	if fate != intact {
-		e, err := lineFor(present, future, left)
+		lines, err := linesFor(present, future, left)
 		if err != nil {
 			return err
 		}
-		if read.TooLarge {
+		if e := lines[0]; read.TooLarge {
 			e.Note = left
 		} else if e.Sum != "" && e.Patch == nil {
 			e.Sum = read.Sum() // a field may have expired since
 		}
-		if _, err := p.out.Write(p.appendLine(nil, t, e)); err != nil {
+		if _, err := p.out.Write(p.appendLines(nil, t, lines)); err != nil {
 			return err
 		}
 	}
@@ -126,12 +127,20 @@ func (p *planner) write(t *timeline, read *apply.Content, now int64) error {
 		p.summary.Repairs++
 		t.doubt.noteRepair(present, future)
 	}
-	if fate != leftAlone && t.doubt.why != "" {
+	partly := fate != leftAlone && spared != nil
+	if fate != leftAlone && t.doubt.why != "" && (!partly || t.doubt.remains()) {
 		if offered, err := p.offerEarlier(t, future, now); err != nil {
 			return err
 		} else if offered {
 			fate, left = unsure, t.doubt.why
 		}
+	}
+	if partly {
+		lines, err := linesFor(future, spared.givenUp(present, future), spared.why)
+		if err != nil {
+			return err
+		}
+		p.unsure, fate, left = p.appendLines(p.unsure, t, lines), leftAlone, spared.why
 	}
 	p.summary.count(p.database, t, fate, left)
 	return nil
@@ -149,9 +158,12 @@ func fateOf(present, future *content, left string) fate {
 	return removed
 }
 
-func (p *planner) appendLine(dst []byte, t *timeline, e *plan.Entry) []byte {
-	e.Key, e.Database = t.key, p.database
-	return plan.Append(dst, e)
+func (p *planner) appendLines(dst []byte, t *timeline, lines []*plan.Entry) []byte {
+	for _, e := range lines {
+		e.Key, e.Database = t.key, p.database
+		dst = plan.Append(dst, e)
+	}
+	return dst
 }
 
 // offerEarlier adds the line that gives up the later writes of damaged registers, unless those only repaired them.
@@ -165,8 +177,8 @@ func (p *planner) offerEarlier(t *timeline, future *content, now int64) (bool, e
 	case earlier.equal(future) || !p.limits.admit(earlier):
 		earlier = nil
 	}
-	e, err := lineFor(future, earlier, why)
-	p.unsure = p.appendLine(p.unsure, t, e)
+	lines, err := linesFor(future, earlier, why)
+	p.unsure = p.appendLines(p.unsure, t, lines)
 	return true, err
 }
 

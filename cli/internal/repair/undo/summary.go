@@ -22,7 +22,7 @@ const (
 // Summary describes a plan.
 type Summary struct {
 	Total Counts
-	// Repairs counts the put lines. Some may be of unsure keys.
+	// Repairs counts the keys with put lines. Some may be unsure, or partly left.
 	Repairs uint64
 	// FirstLeft and FirstUnsure have the first such keys. The plan has all.
 	FirstLeft, FirstUnsure []Left
