@@ -87,7 +87,11 @@ func (s *site) playPairs(f family, damage []string) {
 	until := s.moment()
 	s.pipe(0, later)
 	logged := found(`(p:\d+[kl])`, s.run(0, "zankv-cdc tail --format text --from "+until))
-	s.undo(6, "--from "+from+" --until "+until, "later writes that changed nothing")
+	code := 6
+	if len(damage) == 1 && f == families["set"] { // no write to a flushed set builds on a lost member
+		code = 0
+	}
+	s.undo(code, "--from "+from+" --until "+until, "later writes that changed nothing")
 	s.apply(0)
 	got, left := s.contents(0, keys), s.leftKeys()
 	for i, key := range keys {

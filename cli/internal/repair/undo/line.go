@@ -33,6 +33,9 @@ func patchesBetween(from, to *content) []*plan.Patch {
 			all = append(all, p)
 		}
 		old, next := from.elements[name], to.elements[name]
+		if len(old.value)+len(next.value) > mostPatchBytes { // a patch has both values, and its line is bounded
+			return nil
+		}
 		states := [2]*plan.Element{old.inPatch(), next.inPatch()}
 		p.Elements = append(p.Elements, plan.ElementChange{Name: []byte(name), States: states})
 		size += len(name) + len(old.value) + len(next.value) + elementBytes
