@@ -396,6 +396,9 @@ const (
 	// OwnConsumerOwner names who registered the OwnConsumer with the same ID. It means nothing without that row.
 	// Only the leader reads it, so earlier releases can store it and need no new format.
 	OwnConsumerOwner OwnKind = 26
+	// OwnFullSync is the record of the last full sync from the cluster in ID. cluster/store (sync_record.go) draws
+	// its Value. Apply doesn't read it, so it needs no new format either.
+	OwnFullSync OwnKind = 27
 )
 
 // OwnChange puts (or, with an empty Value, removes) one of the partition's own rows.

@@ -506,6 +506,15 @@ groups:
           summary: "A restore into namespace {{ $labels.partition }} hasn't finished, so keys may be missing"
           action: "If restore isn't running, repeat its command. Backups are refused until it ends."
 
+      - alert: ZanKVFullSyncUnfinished
+        expr: max by (partition) (zankv_health_finding{code="full-sync-unfinished"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A full sync into namespace {{ $labels.partition }} hasn't finished, so its data is inconsistent"
+          action: "Let the link finish it. If its source is lost, zankv-repair fullsync shows the way back."
+
       - alert: ZanKVImportStuck
         expr: max by (partition) (zankv_health_finding{code="import-stuck"}) > 0
         for: 1m

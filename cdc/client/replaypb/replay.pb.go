@@ -76,6 +76,58 @@ func (Header_Encoding) EnumDescriptor() ([]byte, []int) {
 	return file_replay_proto_rawDescGZIP(), []int{14, 0}
 }
 
+type DecideRequest_Decision int32
+
+const (
+	DecideRequest_INVALID DecideRequest_Decision = 0
+	DecideRequest_HALT    DecideRequest_Decision = 1 // refuse the cluster's changes. REFUSED unless the sync has this progress, and clients can write
+	DecideRequest_ACCEPT  DecideRequest_Decision = 2 // take the keys as they are
+	DecideRequest_RESUME  DecideRequest_Decision = 3 // end a HALT
+)
+
+// Enum value maps for DecideRequest_Decision.
+var (
+	DecideRequest_Decision_name = map[int32]string{
+		0: "INVALID",
+		1: "HALT",
+		2: "ACCEPT",
+		3: "RESUME",
+	}
+	DecideRequest_Decision_value = map[string]int32{
+		"INVALID": 0,
+		"HALT":    1,
+		"ACCEPT":  2,
+		"RESUME":  3,
+	}
+)
+
+func (x DecideRequest_Decision) Enum() *DecideRequest_Decision {
+	p := new(DecideRequest_Decision)
+	*p = x
+	return p
+}
+
+func (x DecideRequest_Decision) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (DecideRequest_Decision) Descriptor() protoreflect.EnumDescriptor {
+	return file_replay_proto_enumTypes[1].Descriptor()
+}
+
+func (DecideRequest_Decision) Type() protoreflect.EnumType {
+	return &file_replay_proto_enumTypes[1]
+}
+
+func (x DecideRequest_Decision) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use DecideRequest_Decision.Descriptor instead.
+func (DecideRequest_Decision) EnumDescriptor() ([]byte, []int) {
+	return file_replay_proto_rawDescGZIP(), []int{33, 0}
+}
+
 type Problem_Kind int32
 
 const (
@@ -136,11 +188,11 @@ func (x Problem_Kind) String() string {
 }
 
 func (Problem_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_replay_proto_enumTypes[1].Descriptor()
+	return file_replay_proto_enumTypes[2].Descriptor()
 }
 
 func (Problem_Kind) Type() protoreflect.EnumType {
-	return &file_replay_proto_enumTypes[1]
+	return &file_replay_proto_enumTypes[2]
 }
 
 func (x Problem_Kind) Number() protoreflect.EnumNumber {
@@ -149,7 +201,7 @@ func (x Problem_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Problem_Kind.Descriptor instead.
 func (Problem_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{41, 0}
+	return file_replay_proto_rawDescGZIP(), []int{44, 0}
 }
 
 type Position struct {
@@ -1015,12 +1067,13 @@ type OpenResponse struct {
 	Why       string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"` // for messages
 	// For a full sync in progress: the position from which the log will continue, and the last key
 	// whose rows have come.
-	Base           *Position `protobuf:"bytes,6,opt,name=base,proto3" json:"base,omitempty"`
-	Through        []byte    `protobuf:"bytes,7,opt,name=through,proto3" json:"through,omitempty"`
-	MaxEventBytes  uint64    `protobuf:"varint,8,opt,name=max_event_bytes,json=maxEventBytes,proto3" json:"max_event_bytes,omitempty"`
-	Watermark      int64     `protobuf:"fixed64,9,opt,name=watermark,proto3" json:"watermark,omitempty"`
-	History        uint64    `protobuf:"fixed64,10,opt,name=history,proto3" json:"history,omitempty"`                                    // that reached belongs to
-	FollowsGrowths bool      `protobuf:"varint,11,opt,name=follows_growths,json=followsGrowths,proto3" json:"follows_growths,omitempty"` // the target knows OpenRequest.growth
+	Base           *Position   `protobuf:"bytes,6,opt,name=base,proto3" json:"base,omitempty"`
+	Through        []byte      `protobuf:"bytes,7,opt,name=through,proto3" json:"through,omitempty"`
+	MaxEventBytes  uint64      `protobuf:"varint,8,opt,name=max_event_bytes,json=maxEventBytes,proto3" json:"max_event_bytes,omitempty"`
+	Watermark      int64       `protobuf:"fixed64,9,opt,name=watermark,proto3" json:"watermark,omitempty"`
+	History        uint64      `protobuf:"fixed64,10,opt,name=history,proto3" json:"history,omitempty"`                                    // that reached belongs to
+	FollowsGrowths bool        `protobuf:"varint,11,opt,name=follows_growths,json=followsGrowths,proto3" json:"follows_growths,omitempty"` // the target knows OpenRequest.growth
+	Sync           *SyncRecord `protobuf:"bytes,12,opt,name=sync,proto3" json:"sync,omitempty"`                                            // only in the answer to Begin
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1130,6 +1183,13 @@ func (x *OpenResponse) GetFollowsGrowths() bool {
 		return x.FollowsGrowths
 	}
 	return false
+}
+
+func (x *OpenResponse) GetSync() *SyncRecord {
+	if x != nil {
+		return x.Sync
+	}
+	return nil
 }
 
 type ApplyRequest struct {
@@ -2450,6 +2510,7 @@ type PlacesResponse struct {
 	Born          int64                  `protobuf:"fixed64,14,opt,name=born,proto3" json:"born,omitempty"`
 	Origins       *Origins               `protobuf:"bytes,70,opt,name=origins,proto3" json:"origins,omitempty"`
 	Forgotten     []*Origin              `protobuf:"bytes,71,rep,name=forgotten,proto3" json:"forgotten,omitempty"` // clusters of which no more changes are expected
+	Syncs         []*SyncRecord          `protobuf:"bytes,72,rep,name=syncs,proto3" json:"syncs,omitempty"`         // releases up to 1.4.0 keep none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2596,6 +2657,242 @@ func (x *PlacesResponse) GetForgotten() []*Origin {
 	return nil
 }
 
+func (x *PlacesResponse) GetSyncs() []*SyncRecord {
+	if x != nil {
+		return x.Syncs
+	}
+	return nil
+}
+
+// SyncRecord describes the last full sync from a cluster into a partition. Times are ns since 1970.
+type SyncRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cluster       string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	After         *Position              `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"` // the partition's last entry before the sync
+	Began         int64                  `protobuf:"fixed64,3,opt,name=began,proto3" json:"began,omitempty"`
+	Ended         int64                  `protobuf:"fixed64,4,opt,name=ended,proto3" json:"ended,omitempty"`                                // 0 while it is unfinished
+	Had           int64                  `protobuf:"fixed64,5,opt,name=had,proto3" json:"had,omitempty"`                                    // before the sync, the partition had the cluster's changes up to this time; or 0
+	Changed       bool                   `protobuf:"varint,6,opt,name=changed,proto3" json:"changed,omitempty"`                             // the sync has changed keys or runs in a standby, and no operator has accepted that
+	Halted        bool                   `protobuf:"varint,7,opt,name=halted,proto3" json:"halted,omitempty"`                               // the cluster's changes are refused
+	Progress      uint64                 `protobuf:"fixed64,8,opt,name=progress,proto3" json:"progress,omitempty"`                          // changes whenever something arrives from the cluster
+	NoWayBack     string                 `protobuf:"bytes,9,opt,name=no_way_back,json=noWayBack,proto3" json:"no_way_back,omitempty"`       // why the sync can't be taken back; empty if it can
+	NeedsBackup   bool                   `protobuf:"varint,10,opt,name=needs_backup,json=needsBackup,proto3" json:"needs_backup,omitempty"` // taking it back needs values that the log has dropped
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SyncRecord) Reset() {
+	*x = SyncRecord{}
+	mi := &file_replay_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SyncRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SyncRecord) ProtoMessage() {}
+
+func (x *SyncRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_replay_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SyncRecord.ProtoReflect.Descriptor instead.
+func (*SyncRecord) Descriptor() ([]byte, []int) {
+	return file_replay_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *SyncRecord) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *SyncRecord) GetAfter() *Position {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+func (x *SyncRecord) GetBegan() int64 {
+	if x != nil {
+		return x.Began
+	}
+	return 0
+}
+
+func (x *SyncRecord) GetEnded() int64 {
+	if x != nil {
+		return x.Ended
+	}
+	return 0
+}
+
+func (x *SyncRecord) GetHad() int64 {
+	if x != nil {
+		return x.Had
+	}
+	return 0
+}
+
+func (x *SyncRecord) GetChanged() bool {
+	if x != nil {
+		return x.Changed
+	}
+	return false
+}
+
+func (x *SyncRecord) GetHalted() bool {
+	if x != nil {
+		return x.Halted
+	}
+	return false
+}
+
+func (x *SyncRecord) GetProgress() uint64 {
+	if x != nil {
+		return x.Progress
+	}
+	return 0
+}
+
+func (x *SyncRecord) GetNoWayBack() string {
+	if x != nil {
+		return x.NoWayBack
+	}
+	return ""
+}
+
+func (x *SyncRecord) GetNeedsBackup() bool {
+	if x != nil {
+		return x.NeedsBackup
+	}
+	return false
+}
+
+type DecideRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Partition     uint32                 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	Cluster       string                 `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"` // the sync's source
+	Decision      DecideRequest_Decision `protobuf:"varint,4,opt,name=decision,proto3,enum=zankv.replay.v1.DecideRequest_Decision" json:"decision,omitempty"`
+	Progress      uint64                 `protobuf:"fixed64,5,opt,name=progress,proto3" json:"progress,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DecideRequest) Reset() {
+	*x = DecideRequest{}
+	mi := &file_replay_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DecideRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DecideRequest) ProtoMessage() {}
+
+func (x *DecideRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_replay_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
+func (*DecideRequest) Descriptor() ([]byte, []int) {
+	return file_replay_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *DecideRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *DecideRequest) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *DecideRequest) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *DecideRequest) GetDecision() DecideRequest_Decision {
+	if x != nil {
+		return x.Decision
+	}
+	return DecideRequest_INVALID
+}
+
+func (x *DecideRequest) GetProgress() uint64 {
+	if x != nil {
+		return x.Progress
+	}
+	return 0
+}
+
+type DecideResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DecideResponse) Reset() {
+	*x = DecideResponse{}
+	mi := &file_replay_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DecideResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DecideResponse) ProtoMessage() {}
+
+func (x *DecideResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_replay_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DecideResponse.ProtoReflect.Descriptor instead.
+func (*DecideResponse) Descriptor() ([]byte, []int) {
+	return file_replay_proto_rawDescGZIP(), []int{34}
+}
+
 type SenderPlace struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sender        *Sender                `protobuf:"bytes,1,opt,name=sender,proto3" json:"sender,omitempty"`
@@ -2612,7 +2909,7 @@ type SenderPlace struct {
 
 func (x *SenderPlace) Reset() {
 	*x = SenderPlace{}
-	mi := &file_replay_proto_msgTypes[32]
+	mi := &file_replay_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2624,7 +2921,7 @@ func (x *SenderPlace) String() string {
 func (*SenderPlace) ProtoMessage() {}
 
 func (x *SenderPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[32]
+	mi := &file_replay_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2637,7 +2934,7 @@ func (x *SenderPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SenderPlace.ProtoReflect.Descriptor instead.
 func (*SenderPlace) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{32}
+	return file_replay_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SenderPlace) GetSender() *Sender {
@@ -2710,7 +3007,7 @@ type Missing struct {
 
 func (x *Missing) Reset() {
 	*x = Missing{}
-	mi := &file_replay_proto_msgTypes[33]
+	mi := &file_replay_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2722,7 +3019,7 @@ func (x *Missing) String() string {
 func (*Missing) ProtoMessage() {}
 
 func (x *Missing) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[33]
+	mi := &file_replay_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2735,7 +3032,7 @@ func (x *Missing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Missing.ProtoReflect.Descriptor instead.
 func (*Missing) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{33}
+	return file_replay_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Missing) GetCluster() string {
@@ -2769,7 +3066,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_replay_proto_msgTypes[34]
+	mi := &file_replay_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2781,7 +3078,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[34]
+	mi := &file_replay_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2794,7 +3091,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{34}
+	return file_replay_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Peer) GetCluster() string {
@@ -2827,7 +3124,7 @@ type Filter struct {
 
 func (x *Filter) Reset() {
 	*x = Filter{}
-	mi := &file_replay_proto_msgTypes[35]
+	mi := &file_replay_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2839,7 +3136,7 @@ func (x *Filter) String() string {
 func (*Filter) ProtoMessage() {}
 
 func (x *Filter) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[35]
+	mi := &file_replay_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2852,7 +3149,7 @@ func (x *Filter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Filter.ProtoReflect.Descriptor instead.
 func (*Filter) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{35}
+	return file_replay_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Filter) GetTables() []string {
@@ -2924,7 +3221,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_replay_proto_msgTypes[36]
+	mi := &file_replay_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2936,7 +3233,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[36]
+	mi := &file_replay_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2949,7 +3246,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{36}
+	return file_replay_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListRequest) GetNamespace() string {
@@ -2996,7 +3293,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_replay_proto_msgTypes[37]
+	mi := &file_replay_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3008,7 +3305,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[37]
+	mi := &file_replay_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3021,7 +3318,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{37}
+	return file_replay_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListResponse) GetRows() []*Row {
@@ -3042,7 +3339,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_replay_proto_msgTypes[38]
+	mi := &file_replay_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3054,7 +3351,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[38]
+	mi := &file_replay_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3067,7 +3364,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{38}
+	return file_replay_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Row) GetId() []byte {
@@ -3096,7 +3393,7 @@ type PurgeRequest struct {
 
 func (x *PurgeRequest) Reset() {
 	*x = PurgeRequest{}
-	mi := &file_replay_proto_msgTypes[39]
+	mi := &file_replay_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3108,7 +3405,7 @@ func (x *PurgeRequest) String() string {
 func (*PurgeRequest) ProtoMessage() {}
 
 func (x *PurgeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[39]
+	mi := &file_replay_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3121,7 +3418,7 @@ func (x *PurgeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeRequest.ProtoReflect.Descriptor instead.
 func (*PurgeRequest) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{39}
+	return file_replay_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PurgeRequest) GetNamespace() string {
@@ -3161,7 +3458,7 @@ type PurgeResponse struct {
 
 func (x *PurgeResponse) Reset() {
 	*x = PurgeResponse{}
-	mi := &file_replay_proto_msgTypes[40]
+	mi := &file_replay_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3173,7 +3470,7 @@ func (x *PurgeResponse) String() string {
 func (*PurgeResponse) ProtoMessage() {}
 
 func (x *PurgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[40]
+	mi := &file_replay_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3186,7 +3483,7 @@ func (x *PurgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeResponse.ProtoReflect.Descriptor instead.
 func (*PurgeResponse) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{40}
+	return file_replay_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *PurgeResponse) GetRemoved() uint64 {
@@ -3209,7 +3506,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_replay_proto_msgTypes[41]
+	mi := &file_replay_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3221,7 +3518,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_proto_msgTypes[41]
+	mi := &file_replay_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3234,7 +3531,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_replay_proto_rawDescGZIP(), []int{41}
+	return file_replay_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Problem) GetKind() Problem_Kind {
@@ -3344,7 +3641,7 @@ const file_replay_proto_rawDesc = "" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12/\n" +
 	"\x06sender\x18\x03 \x01(\v2\x17.zankv.replay.v1.SenderR\x06sender\x12/\n" +
-	"\x06growth\x18\x04 \x01(\v2\x17.zankv.replay.v1.GrowthR\x06growth\"\xf2\x02\n" +
+	"\x06growth\x18\x04 \x01(\v2\x17.zankv.replay.v1.GrowthR\x06growth\"\xa3\x03\n" +
 	"\fOpenResponse\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x121\n" +
 	"\areached\x18\x02 \x01(\v2\x17.zankv.replay.v1.CursorR\areached\x12\x12\n" +
@@ -3358,7 +3655,8 @@ const file_replay_proto_rawDesc = "" +
 	"\twatermark\x18\t \x01(\x10R\twatermark\x12\x18\n" +
 	"\ahistory\x18\n" +
 	" \x01(\x06R\ahistory\x12'\n" +
-	"\x0ffollows_growths\x18\v \x01(\bR\x0efollowsGrowths\"g\n" +
+	"\x0ffollows_growths\x18\v \x01(\bR\x0efollowsGrowths\x12/\n" +
+	"\x04sync\x18\f \x01(\v2\x1b.zankv.replay.v1.SyncRecordR\x04sync\"g\n" +
 	"\fApplyRequest\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.zankv.replay.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x12\n" +
@@ -3464,7 +3762,7 @@ const file_replay_proto_rawDesc = "" +
 	"\aorigins\x18F \x01(\v2\x18.zankv.replay.v1.OriginsR\aorigins\"K\n" +
 	"\rPlacesRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1c\n" +
-	"\tpartition\x18\x02 \x01(\rR\tpartition\"\xdf\x05\n" +
+	"\tpartition\x18\x02 \x01(\rR\tpartition\"\x92\x06\n" +
 	"\x0ePlacesResponse\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x18\n" +
 	"\aleading\x18\x02 \x01(\bR\aleading\x12\x1e\n" +
@@ -3485,10 +3783,38 @@ const file_replay_proto_rawDesc = "" +
 	"\ahistory\x18\r \x01(\x06R\ahistory\x12\x12\n" +
 	"\x04born\x18\x0e \x01(\x10R\x04born\x122\n" +
 	"\aorigins\x18F \x01(\v2\x18.zankv.replay.v1.OriginsR\aorigins\x125\n" +
-	"\tforgotten\x18G \x03(\v2\x17.zankv.replay.v1.OriginR\tforgotten\x1a;\n" +
+	"\tforgotten\x18G \x03(\v2\x17.zankv.replay.v1.OriginR\tforgotten\x121\n" +
+	"\x05syncs\x18H \x03(\v2\x1b.zankv.replay.v1.SyncRecordR\x05syncs\x1a;\n" +
 	"\rOutcomesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xba\x02\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa6\x02\n" +
+	"\n" +
+	"SyncRecord\x12\x18\n" +
+	"\acluster\x18\x01 \x01(\tR\acluster\x12/\n" +
+	"\x05after\x18\x02 \x01(\v2\x19.zankv.replay.v1.PositionR\x05after\x12\x14\n" +
+	"\x05began\x18\x03 \x01(\x10R\x05began\x12\x14\n" +
+	"\x05ended\x18\x04 \x01(\x10R\x05ended\x12\x10\n" +
+	"\x03had\x18\x05 \x01(\x10R\x03had\x12\x18\n" +
+	"\achanged\x18\x06 \x01(\bR\achanged\x12\x16\n" +
+	"\x06halted\x18\a \x01(\bR\x06halted\x12\x1a\n" +
+	"\bprogress\x18\b \x01(\x06R\bprogress\x12\x1e\n" +
+	"\vno_way_back\x18\t \x01(\tR\tnoWayBack\x12!\n" +
+	"\fneeds_backup\x18\n" +
+	" \x01(\bR\vneedsBackup\"\x81\x02\n" +
+	"\rDecideRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x18\n" +
+	"\acluster\x18\x03 \x01(\tR\acluster\x12C\n" +
+	"\bdecision\x18\x04 \x01(\x0e2'.zankv.replay.v1.DecideRequest.DecisionR\bdecision\x12\x1a\n" +
+	"\bprogress\x18\x05 \x01(\x06R\bprogress\"9\n" +
+	"\bDecision\x12\v\n" +
+	"\aINVALID\x10\x00\x12\b\n" +
+	"\x04HALT\x10\x01\x12\n" +
+	"\n" +
+	"\x06ACCEPT\x10\x02\x12\n" +
+	"\n" +
+	"\x06RESUME\x10\x03\"\x10\n" +
+	"\x0eDecideResponse\"\xba\x02\n" +
 	"\vSenderPlace\x12/\n" +
 	"\x06sender\x18\x01 \x01(\v2\x17.zankv.replay.v1.SenderR\x06sender\x121\n" +
 	"\areached\x18\x02 \x01(\v2\x17.zankv.replay.v1.CursorR\areached\x12\x12\n" +
@@ -3567,7 +3893,9 @@ const file_replay_proto_rawDesc = "" +
 	"\x06Places\x12\x1e.zankv.replay.v1.PlacesRequest\x1a\x1f.zankv.replay.v1.PlacesResponse2\x9a\x01\n" +
 	"\tConflicts\x12E\n" +
 	"\x04List\x12\x1c.zankv.replay.v1.ListRequest\x1a\x1d.zankv.replay.v1.ListResponse0\x01\x12F\n" +
-	"\x05Purge\x12\x1d.zankv.replay.v1.PurgeRequest\x1a\x1e.zankv.replay.v1.PurgeResponseB,Z*github.com/zankv/zankv/cdc/client/replaypbb\x06proto3"
+	"\x05Purge\x12\x1d.zankv.replay.v1.PurgeRequest\x1a\x1e.zankv.replay.v1.PurgeResponse2V\n" +
+	"\tFullSyncs\x12I\n" +
+	"\x06Decide\x12\x1e.zankv.replay.v1.DecideRequest\x1a\x1f.zankv.replay.v1.DecideResponseB,Z*github.com/zankv/zankv/cdc/client/replaypbb\x06proto3"
 
 var (
 	file_replay_proto_rawDescOnce sync.Once
@@ -3581,142 +3909,152 @@ func file_replay_proto_rawDescGZIP() []byte {
 	return file_replay_proto_rawDescData
 }
 
-var file_replay_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_replay_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
+var file_replay_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_replay_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_replay_proto_goTypes = []any{
 	(Header_Encoding)(0),         // 0: zankv.replay.v1.Header.Encoding
-	(Problem_Kind)(0),            // 1: zankv.replay.v1.Problem.Kind
-	(*Position)(nil),             // 2: zankv.replay.v1.Position
-	(*Cursor)(nil),               // 3: zankv.replay.v1.Cursor
-	(*Sender)(nil),               // 4: zankv.replay.v1.Sender
-	(*TopologyRequest)(nil),      // 5: zankv.replay.v1.TopologyRequest
-	(*TopologyResponse)(nil),     // 6: zankv.replay.v1.TopologyResponse
-	(*Growth)(nil),               // 7: zankv.replay.v1.Growth
-	(*End)(nil),                  // 8: zankv.replay.v1.End
-	(*OpenDatabaseRequest)(nil),  // 9: zankv.replay.v1.OpenDatabaseRequest
-	(*OpenDatabaseResponse)(nil), // 10: zankv.replay.v1.OpenDatabaseResponse
-	(*Node)(nil),                 // 11: zankv.replay.v1.Node
-	(*Partition)(nil),            // 12: zankv.replay.v1.Partition
-	(*OpenRequest)(nil),          // 13: zankv.replay.v1.OpenRequest
-	(*OpenResponse)(nil),         // 14: zankv.replay.v1.OpenResponse
-	(*ApplyRequest)(nil),         // 15: zankv.replay.v1.ApplyRequest
-	(*Header)(nil),               // 16: zankv.replay.v1.Header
-	(*RangeHeader)(nil),          // 17: zankv.replay.v1.RangeHeader
-	(*Origins)(nil),              // 18: zankv.replay.v1.Origins
-	(*Origin)(nil),               // 19: zankv.replay.v1.Origin
-	(*ChunkHeader)(nil),          // 20: zankv.replay.v1.ChunkHeader
-	(*Range)(nil),                // 21: zankv.replay.v1.Range
-	(*Slice)(nil),                // 22: zankv.replay.v1.Slice
-	(*Chunk)(nil),                // 23: zankv.replay.v1.Chunk
-	(*ApplyResponse)(nil),        // 24: zankv.replay.v1.ApplyResponse
-	(*BeginRequest)(nil),         // 25: zankv.replay.v1.BeginRequest
-	(*Gap)(nil),                  // 26: zankv.replay.v1.Gap
-	(*AdoptRequest)(nil),         // 27: zankv.replay.v1.AdoptRequest
-	(*ForgetRequest)(nil),        // 28: zankv.replay.v1.ForgetRequest
-	(*ForgetResponse)(nil),       // 29: zankv.replay.v1.ForgetResponse
-	(*ConfirmRequest)(nil),       // 30: zankv.replay.v1.ConfirmRequest
-	(*ConfirmResponse)(nil),      // 31: zankv.replay.v1.ConfirmResponse
-	(*PlacesRequest)(nil),        // 32: zankv.replay.v1.PlacesRequest
-	(*PlacesResponse)(nil),       // 33: zankv.replay.v1.PlacesResponse
-	(*SenderPlace)(nil),          // 34: zankv.replay.v1.SenderPlace
-	(*Missing)(nil),              // 35: zankv.replay.v1.Missing
-	(*Peer)(nil),                 // 36: zankv.replay.v1.Peer
-	(*Filter)(nil),               // 37: zankv.replay.v1.Filter
-	(*ListRequest)(nil),          // 38: zankv.replay.v1.ListRequest
-	(*ListResponse)(nil),         // 39: zankv.replay.v1.ListResponse
-	(*Row)(nil),                  // 40: zankv.replay.v1.Row
-	(*PurgeRequest)(nil),         // 41: zankv.replay.v1.PurgeRequest
-	(*PurgeResponse)(nil),        // 42: zankv.replay.v1.PurgeResponse
-	(*Problem)(nil),              // 43: zankv.replay.v1.Problem
-	nil,                          // 44: zankv.replay.v1.TopologyResponse.DatabasesEntry
-	nil,                          // 45: zankv.replay.v1.Node.NamespacePortsEntry
-	nil,                          // 46: zankv.replay.v1.BeginRequest.HorizonsEntry
-	nil,                          // 47: zankv.replay.v1.BeginRequest.GapsEntry
-	nil,                          // 48: zankv.replay.v1.PlacesResponse.OutcomesEntry
+	(DecideRequest_Decision)(0),  // 1: zankv.replay.v1.DecideRequest.Decision
+	(Problem_Kind)(0),            // 2: zankv.replay.v1.Problem.Kind
+	(*Position)(nil),             // 3: zankv.replay.v1.Position
+	(*Cursor)(nil),               // 4: zankv.replay.v1.Cursor
+	(*Sender)(nil),               // 5: zankv.replay.v1.Sender
+	(*TopologyRequest)(nil),      // 6: zankv.replay.v1.TopologyRequest
+	(*TopologyResponse)(nil),     // 7: zankv.replay.v1.TopologyResponse
+	(*Growth)(nil),               // 8: zankv.replay.v1.Growth
+	(*End)(nil),                  // 9: zankv.replay.v1.End
+	(*OpenDatabaseRequest)(nil),  // 10: zankv.replay.v1.OpenDatabaseRequest
+	(*OpenDatabaseResponse)(nil), // 11: zankv.replay.v1.OpenDatabaseResponse
+	(*Node)(nil),                 // 12: zankv.replay.v1.Node
+	(*Partition)(nil),            // 13: zankv.replay.v1.Partition
+	(*OpenRequest)(nil),          // 14: zankv.replay.v1.OpenRequest
+	(*OpenResponse)(nil),         // 15: zankv.replay.v1.OpenResponse
+	(*ApplyRequest)(nil),         // 16: zankv.replay.v1.ApplyRequest
+	(*Header)(nil),               // 17: zankv.replay.v1.Header
+	(*RangeHeader)(nil),          // 18: zankv.replay.v1.RangeHeader
+	(*Origins)(nil),              // 19: zankv.replay.v1.Origins
+	(*Origin)(nil),               // 20: zankv.replay.v1.Origin
+	(*ChunkHeader)(nil),          // 21: zankv.replay.v1.ChunkHeader
+	(*Range)(nil),                // 22: zankv.replay.v1.Range
+	(*Slice)(nil),                // 23: zankv.replay.v1.Slice
+	(*Chunk)(nil),                // 24: zankv.replay.v1.Chunk
+	(*ApplyResponse)(nil),        // 25: zankv.replay.v1.ApplyResponse
+	(*BeginRequest)(nil),         // 26: zankv.replay.v1.BeginRequest
+	(*Gap)(nil),                  // 27: zankv.replay.v1.Gap
+	(*AdoptRequest)(nil),         // 28: zankv.replay.v1.AdoptRequest
+	(*ForgetRequest)(nil),        // 29: zankv.replay.v1.ForgetRequest
+	(*ForgetResponse)(nil),       // 30: zankv.replay.v1.ForgetResponse
+	(*ConfirmRequest)(nil),       // 31: zankv.replay.v1.ConfirmRequest
+	(*ConfirmResponse)(nil),      // 32: zankv.replay.v1.ConfirmResponse
+	(*PlacesRequest)(nil),        // 33: zankv.replay.v1.PlacesRequest
+	(*PlacesResponse)(nil),       // 34: zankv.replay.v1.PlacesResponse
+	(*SyncRecord)(nil),           // 35: zankv.replay.v1.SyncRecord
+	(*DecideRequest)(nil),        // 36: zankv.replay.v1.DecideRequest
+	(*DecideResponse)(nil),       // 37: zankv.replay.v1.DecideResponse
+	(*SenderPlace)(nil),          // 38: zankv.replay.v1.SenderPlace
+	(*Missing)(nil),              // 39: zankv.replay.v1.Missing
+	(*Peer)(nil),                 // 40: zankv.replay.v1.Peer
+	(*Filter)(nil),               // 41: zankv.replay.v1.Filter
+	(*ListRequest)(nil),          // 42: zankv.replay.v1.ListRequest
+	(*ListResponse)(nil),         // 43: zankv.replay.v1.ListResponse
+	(*Row)(nil),                  // 44: zankv.replay.v1.Row
+	(*PurgeRequest)(nil),         // 45: zankv.replay.v1.PurgeRequest
+	(*PurgeResponse)(nil),        // 46: zankv.replay.v1.PurgeResponse
+	(*Problem)(nil),              // 47: zankv.replay.v1.Problem
+	nil,                          // 48: zankv.replay.v1.TopologyResponse.DatabasesEntry
+	nil,                          // 49: zankv.replay.v1.Node.NamespacePortsEntry
+	nil,                          // 50: zankv.replay.v1.BeginRequest.HorizonsEntry
+	nil,                          // 51: zankv.replay.v1.BeginRequest.GapsEntry
+	nil,                          // 52: zankv.replay.v1.PlacesResponse.OutcomesEntry
 }
 var file_replay_proto_depIdxs = []int32{
-	2,  // 0: zankv.replay.v1.Cursor.position:type_name -> zankv.replay.v1.Position
-	11, // 1: zankv.replay.v1.TopologyResponse.nodes:type_name -> zankv.replay.v1.Node
-	12, // 2: zankv.replay.v1.TopologyResponse.partitions:type_name -> zankv.replay.v1.Partition
-	44, // 3: zankv.replay.v1.TopologyResponse.databases:type_name -> zankv.replay.v1.TopologyResponse.DatabasesEntry
-	7,  // 4: zankv.replay.v1.TopologyResponse.growths:type_name -> zankv.replay.v1.Growth
-	2,  // 5: zankv.replay.v1.Growth.start:type_name -> zankv.replay.v1.Position
-	8,  // 6: zankv.replay.v1.Growth.ends:type_name -> zankv.replay.v1.End
-	2,  // 7: zankv.replay.v1.End.last:type_name -> zankv.replay.v1.Position
-	45, // 8: zankv.replay.v1.Node.namespace_ports:type_name -> zankv.replay.v1.Node.NamespacePortsEntry
-	4,  // 9: zankv.replay.v1.OpenRequest.sender:type_name -> zankv.replay.v1.Sender
-	7,  // 10: zankv.replay.v1.OpenRequest.growth:type_name -> zankv.replay.v1.Growth
-	3,  // 11: zankv.replay.v1.OpenResponse.reached:type_name -> zankv.replay.v1.Cursor
-	2,  // 12: zankv.replay.v1.OpenResponse.base:type_name -> zankv.replay.v1.Position
-	16, // 13: zankv.replay.v1.ApplyRequest.header:type_name -> zankv.replay.v1.Header
-	4,  // 14: zankv.replay.v1.Header.sender:type_name -> zankv.replay.v1.Sender
-	17, // 15: zankv.replay.v1.Header.range:type_name -> zankv.replay.v1.RangeHeader
-	20, // 16: zankv.replay.v1.Header.chunk:type_name -> zankv.replay.v1.ChunkHeader
-	0,  // 17: zankv.replay.v1.Header.encoding:type_name -> zankv.replay.v1.Header.Encoding
-	3,  // 18: zankv.replay.v1.RangeHeader.from:type_name -> zankv.replay.v1.Cursor
-	3,  // 19: zankv.replay.v1.RangeHeader.to:type_name -> zankv.replay.v1.Cursor
-	18, // 20: zankv.replay.v1.RangeHeader.origins:type_name -> zankv.replay.v1.Origins
-	19, // 21: zankv.replay.v1.Origins.origins:type_name -> zankv.replay.v1.Origin
-	26, // 22: zankv.replay.v1.Origin.gap:type_name -> zankv.replay.v1.Gap
-	2,  // 23: zankv.replay.v1.ChunkHeader.base:type_name -> zankv.replay.v1.Position
-	22, // 24: zankv.replay.v1.Range.slices:type_name -> zankv.replay.v1.Slice
-	3,  // 25: zankv.replay.v1.ApplyResponse.reached:type_name -> zankv.replay.v1.Cursor
-	4,  // 26: zankv.replay.v1.BeginRequest.sender:type_name -> zankv.replay.v1.Sender
-	2,  // 27: zankv.replay.v1.BeginRequest.base:type_name -> zankv.replay.v1.Position
-	46, // 28: zankv.replay.v1.BeginRequest.horizons:type_name -> zankv.replay.v1.BeginRequest.HorizonsEntry
-	47, // 29: zankv.replay.v1.BeginRequest.gaps:type_name -> zankv.replay.v1.BeginRequest.GapsEntry
-	4,  // 30: zankv.replay.v1.AdoptRequest.sender:type_name -> zankv.replay.v1.Sender
-	2,  // 31: zankv.replay.v1.AdoptRequest.position:type_name -> zankv.replay.v1.Position
-	4,  // 32: zankv.replay.v1.ForgetRequest.sender:type_name -> zankv.replay.v1.Sender
-	2,  // 33: zankv.replay.v1.ConfirmResponse.since:type_name -> zankv.replay.v1.Position
-	2,  // 34: zankv.replay.v1.ConfirmResponse.applied:type_name -> zankv.replay.v1.Position
-	18, // 35: zankv.replay.v1.ConfirmResponse.origins:type_name -> zankv.replay.v1.Origins
-	34, // 36: zankv.replay.v1.PlacesResponse.senders:type_name -> zankv.replay.v1.SenderPlace
-	36, // 37: zankv.replay.v1.PlacesResponse.peers:type_name -> zankv.replay.v1.Peer
-	48, // 38: zankv.replay.v1.PlacesResponse.outcomes:type_name -> zankv.replay.v1.PlacesResponse.OutcomesEntry
-	2,  // 39: zankv.replay.v1.PlacesResponse.applied:type_name -> zankv.replay.v1.Position
-	2,  // 40: zankv.replay.v1.PlacesResponse.last_event:type_name -> zankv.replay.v1.Position
-	18, // 41: zankv.replay.v1.PlacesResponse.origins:type_name -> zankv.replay.v1.Origins
-	19, // 42: zankv.replay.v1.PlacesResponse.forgotten:type_name -> zankv.replay.v1.Origin
-	4,  // 43: zankv.replay.v1.SenderPlace.sender:type_name -> zankv.replay.v1.Sender
-	3,  // 44: zankv.replay.v1.SenderPlace.reached:type_name -> zankv.replay.v1.Cursor
-	2,  // 45: zankv.replay.v1.SenderPlace.base:type_name -> zankv.replay.v1.Position
-	35, // 46: zankv.replay.v1.SenderPlace.missing:type_name -> zankv.replay.v1.Missing
-	37, // 47: zankv.replay.v1.ListRequest.filter:type_name -> zankv.replay.v1.Filter
-	40, // 48: zankv.replay.v1.ListResponse.rows:type_name -> zankv.replay.v1.Row
-	37, // 49: zankv.replay.v1.PurgeRequest.filter:type_name -> zankv.replay.v1.Filter
-	1,  // 50: zankv.replay.v1.Problem.kind:type_name -> zankv.replay.v1.Problem.Kind
-	14, // 51: zankv.replay.v1.Problem.place:type_name -> zankv.replay.v1.OpenResponse
-	26, // 52: zankv.replay.v1.BeginRequest.GapsEntry.value:type_name -> zankv.replay.v1.Gap
-	5,  // 53: zankv.replay.v1.Replay.Topology:input_type -> zankv.replay.v1.TopologyRequest
-	9,  // 54: zankv.replay.v1.Replay.OpenDatabase:input_type -> zankv.replay.v1.OpenDatabaseRequest
-	13, // 55: zankv.replay.v1.Replay.Open:input_type -> zankv.replay.v1.OpenRequest
-	15, // 56: zankv.replay.v1.Replay.Apply:input_type -> zankv.replay.v1.ApplyRequest
-	15, // 57: zankv.replay.v1.Replay.ApplyMany:input_type -> zankv.replay.v1.ApplyRequest
-	25, // 58: zankv.replay.v1.Replay.Begin:input_type -> zankv.replay.v1.BeginRequest
-	27, // 59: zankv.replay.v1.Replay.Adopt:input_type -> zankv.replay.v1.AdoptRequest
-	28, // 60: zankv.replay.v1.Replay.Forget:input_type -> zankv.replay.v1.ForgetRequest
-	30, // 61: zankv.replay.v1.Replay.Confirm:input_type -> zankv.replay.v1.ConfirmRequest
-	32, // 62: zankv.replay.v1.Replay.Places:input_type -> zankv.replay.v1.PlacesRequest
-	38, // 63: zankv.replay.v1.Conflicts.List:input_type -> zankv.replay.v1.ListRequest
-	41, // 64: zankv.replay.v1.Conflicts.Purge:input_type -> zankv.replay.v1.PurgeRequest
-	6,  // 65: zankv.replay.v1.Replay.Topology:output_type -> zankv.replay.v1.TopologyResponse
-	10, // 66: zankv.replay.v1.Replay.OpenDatabase:output_type -> zankv.replay.v1.OpenDatabaseResponse
-	14, // 67: zankv.replay.v1.Replay.Open:output_type -> zankv.replay.v1.OpenResponse
-	24, // 68: zankv.replay.v1.Replay.Apply:output_type -> zankv.replay.v1.ApplyResponse
-	24, // 69: zankv.replay.v1.Replay.ApplyMany:output_type -> zankv.replay.v1.ApplyResponse
-	14, // 70: zankv.replay.v1.Replay.Begin:output_type -> zankv.replay.v1.OpenResponse
-	14, // 71: zankv.replay.v1.Replay.Adopt:output_type -> zankv.replay.v1.OpenResponse
-	29, // 72: zankv.replay.v1.Replay.Forget:output_type -> zankv.replay.v1.ForgetResponse
-	31, // 73: zankv.replay.v1.Replay.Confirm:output_type -> zankv.replay.v1.ConfirmResponse
-	33, // 74: zankv.replay.v1.Replay.Places:output_type -> zankv.replay.v1.PlacesResponse
-	39, // 75: zankv.replay.v1.Conflicts.List:output_type -> zankv.replay.v1.ListResponse
-	42, // 76: zankv.replay.v1.Conflicts.Purge:output_type -> zankv.replay.v1.PurgeResponse
-	65, // [65:77] is the sub-list for method output_type
-	53, // [53:65] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	3,  // 0: zankv.replay.v1.Cursor.position:type_name -> zankv.replay.v1.Position
+	12, // 1: zankv.replay.v1.TopologyResponse.nodes:type_name -> zankv.replay.v1.Node
+	13, // 2: zankv.replay.v1.TopologyResponse.partitions:type_name -> zankv.replay.v1.Partition
+	48, // 3: zankv.replay.v1.TopologyResponse.databases:type_name -> zankv.replay.v1.TopologyResponse.DatabasesEntry
+	8,  // 4: zankv.replay.v1.TopologyResponse.growths:type_name -> zankv.replay.v1.Growth
+	3,  // 5: zankv.replay.v1.Growth.start:type_name -> zankv.replay.v1.Position
+	9,  // 6: zankv.replay.v1.Growth.ends:type_name -> zankv.replay.v1.End
+	3,  // 7: zankv.replay.v1.End.last:type_name -> zankv.replay.v1.Position
+	49, // 8: zankv.replay.v1.Node.namespace_ports:type_name -> zankv.replay.v1.Node.NamespacePortsEntry
+	5,  // 9: zankv.replay.v1.OpenRequest.sender:type_name -> zankv.replay.v1.Sender
+	8,  // 10: zankv.replay.v1.OpenRequest.growth:type_name -> zankv.replay.v1.Growth
+	4,  // 11: zankv.replay.v1.OpenResponse.reached:type_name -> zankv.replay.v1.Cursor
+	3,  // 12: zankv.replay.v1.OpenResponse.base:type_name -> zankv.replay.v1.Position
+	35, // 13: zankv.replay.v1.OpenResponse.sync:type_name -> zankv.replay.v1.SyncRecord
+	17, // 14: zankv.replay.v1.ApplyRequest.header:type_name -> zankv.replay.v1.Header
+	5,  // 15: zankv.replay.v1.Header.sender:type_name -> zankv.replay.v1.Sender
+	18, // 16: zankv.replay.v1.Header.range:type_name -> zankv.replay.v1.RangeHeader
+	21, // 17: zankv.replay.v1.Header.chunk:type_name -> zankv.replay.v1.ChunkHeader
+	0,  // 18: zankv.replay.v1.Header.encoding:type_name -> zankv.replay.v1.Header.Encoding
+	4,  // 19: zankv.replay.v1.RangeHeader.from:type_name -> zankv.replay.v1.Cursor
+	4,  // 20: zankv.replay.v1.RangeHeader.to:type_name -> zankv.replay.v1.Cursor
+	19, // 21: zankv.replay.v1.RangeHeader.origins:type_name -> zankv.replay.v1.Origins
+	20, // 22: zankv.replay.v1.Origins.origins:type_name -> zankv.replay.v1.Origin
+	27, // 23: zankv.replay.v1.Origin.gap:type_name -> zankv.replay.v1.Gap
+	3,  // 24: zankv.replay.v1.ChunkHeader.base:type_name -> zankv.replay.v1.Position
+	23, // 25: zankv.replay.v1.Range.slices:type_name -> zankv.replay.v1.Slice
+	4,  // 26: zankv.replay.v1.ApplyResponse.reached:type_name -> zankv.replay.v1.Cursor
+	5,  // 27: zankv.replay.v1.BeginRequest.sender:type_name -> zankv.replay.v1.Sender
+	3,  // 28: zankv.replay.v1.BeginRequest.base:type_name -> zankv.replay.v1.Position
+	50, // 29: zankv.replay.v1.BeginRequest.horizons:type_name -> zankv.replay.v1.BeginRequest.HorizonsEntry
+	51, // 30: zankv.replay.v1.BeginRequest.gaps:type_name -> zankv.replay.v1.BeginRequest.GapsEntry
+	5,  // 31: zankv.replay.v1.AdoptRequest.sender:type_name -> zankv.replay.v1.Sender
+	3,  // 32: zankv.replay.v1.AdoptRequest.position:type_name -> zankv.replay.v1.Position
+	5,  // 33: zankv.replay.v1.ForgetRequest.sender:type_name -> zankv.replay.v1.Sender
+	3,  // 34: zankv.replay.v1.ConfirmResponse.since:type_name -> zankv.replay.v1.Position
+	3,  // 35: zankv.replay.v1.ConfirmResponse.applied:type_name -> zankv.replay.v1.Position
+	19, // 36: zankv.replay.v1.ConfirmResponse.origins:type_name -> zankv.replay.v1.Origins
+	38, // 37: zankv.replay.v1.PlacesResponse.senders:type_name -> zankv.replay.v1.SenderPlace
+	40, // 38: zankv.replay.v1.PlacesResponse.peers:type_name -> zankv.replay.v1.Peer
+	52, // 39: zankv.replay.v1.PlacesResponse.outcomes:type_name -> zankv.replay.v1.PlacesResponse.OutcomesEntry
+	3,  // 40: zankv.replay.v1.PlacesResponse.applied:type_name -> zankv.replay.v1.Position
+	3,  // 41: zankv.replay.v1.PlacesResponse.last_event:type_name -> zankv.replay.v1.Position
+	19, // 42: zankv.replay.v1.PlacesResponse.origins:type_name -> zankv.replay.v1.Origins
+	20, // 43: zankv.replay.v1.PlacesResponse.forgotten:type_name -> zankv.replay.v1.Origin
+	35, // 44: zankv.replay.v1.PlacesResponse.syncs:type_name -> zankv.replay.v1.SyncRecord
+	3,  // 45: zankv.replay.v1.SyncRecord.after:type_name -> zankv.replay.v1.Position
+	1,  // 46: zankv.replay.v1.DecideRequest.decision:type_name -> zankv.replay.v1.DecideRequest.Decision
+	5,  // 47: zankv.replay.v1.SenderPlace.sender:type_name -> zankv.replay.v1.Sender
+	4,  // 48: zankv.replay.v1.SenderPlace.reached:type_name -> zankv.replay.v1.Cursor
+	3,  // 49: zankv.replay.v1.SenderPlace.base:type_name -> zankv.replay.v1.Position
+	39, // 50: zankv.replay.v1.SenderPlace.missing:type_name -> zankv.replay.v1.Missing
+	41, // 51: zankv.replay.v1.ListRequest.filter:type_name -> zankv.replay.v1.Filter
+	44, // 52: zankv.replay.v1.ListResponse.rows:type_name -> zankv.replay.v1.Row
+	41, // 53: zankv.replay.v1.PurgeRequest.filter:type_name -> zankv.replay.v1.Filter
+	2,  // 54: zankv.replay.v1.Problem.kind:type_name -> zankv.replay.v1.Problem.Kind
+	15, // 55: zankv.replay.v1.Problem.place:type_name -> zankv.replay.v1.OpenResponse
+	27, // 56: zankv.replay.v1.BeginRequest.GapsEntry.value:type_name -> zankv.replay.v1.Gap
+	6,  // 57: zankv.replay.v1.Replay.Topology:input_type -> zankv.replay.v1.TopologyRequest
+	10, // 58: zankv.replay.v1.Replay.OpenDatabase:input_type -> zankv.replay.v1.OpenDatabaseRequest
+	14, // 59: zankv.replay.v1.Replay.Open:input_type -> zankv.replay.v1.OpenRequest
+	16, // 60: zankv.replay.v1.Replay.Apply:input_type -> zankv.replay.v1.ApplyRequest
+	16, // 61: zankv.replay.v1.Replay.ApplyMany:input_type -> zankv.replay.v1.ApplyRequest
+	26, // 62: zankv.replay.v1.Replay.Begin:input_type -> zankv.replay.v1.BeginRequest
+	28, // 63: zankv.replay.v1.Replay.Adopt:input_type -> zankv.replay.v1.AdoptRequest
+	29, // 64: zankv.replay.v1.Replay.Forget:input_type -> zankv.replay.v1.ForgetRequest
+	31, // 65: zankv.replay.v1.Replay.Confirm:input_type -> zankv.replay.v1.ConfirmRequest
+	33, // 66: zankv.replay.v1.Replay.Places:input_type -> zankv.replay.v1.PlacesRequest
+	42, // 67: zankv.replay.v1.Conflicts.List:input_type -> zankv.replay.v1.ListRequest
+	45, // 68: zankv.replay.v1.Conflicts.Purge:input_type -> zankv.replay.v1.PurgeRequest
+	36, // 69: zankv.replay.v1.FullSyncs.Decide:input_type -> zankv.replay.v1.DecideRequest
+	7,  // 70: zankv.replay.v1.Replay.Topology:output_type -> zankv.replay.v1.TopologyResponse
+	11, // 71: zankv.replay.v1.Replay.OpenDatabase:output_type -> zankv.replay.v1.OpenDatabaseResponse
+	15, // 72: zankv.replay.v1.Replay.Open:output_type -> zankv.replay.v1.OpenResponse
+	25, // 73: zankv.replay.v1.Replay.Apply:output_type -> zankv.replay.v1.ApplyResponse
+	25, // 74: zankv.replay.v1.Replay.ApplyMany:output_type -> zankv.replay.v1.ApplyResponse
+	15, // 75: zankv.replay.v1.Replay.Begin:output_type -> zankv.replay.v1.OpenResponse
+	15, // 76: zankv.replay.v1.Replay.Adopt:output_type -> zankv.replay.v1.OpenResponse
+	30, // 77: zankv.replay.v1.Replay.Forget:output_type -> zankv.replay.v1.ForgetResponse
+	32, // 78: zankv.replay.v1.Replay.Confirm:output_type -> zankv.replay.v1.ConfirmResponse
+	34, // 79: zankv.replay.v1.Replay.Places:output_type -> zankv.replay.v1.PlacesResponse
+	43, // 80: zankv.replay.v1.Conflicts.List:output_type -> zankv.replay.v1.ListResponse
+	46, // 81: zankv.replay.v1.Conflicts.Purge:output_type -> zankv.replay.v1.PurgeResponse
+	37, // 82: zankv.replay.v1.FullSyncs.Decide:output_type -> zankv.replay.v1.DecideResponse
+	70, // [70:83] is the sub-list for method output_type
+	57, // [57:70] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_replay_proto_init() }
@@ -3733,10 +4071,10 @@ func file_replay_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_replay_proto_rawDesc), len(file_replay_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   47,
+			NumEnums:      3,
+			NumMessages:   50,
 			NumExtensions: 0,
-			NumServices:   2,
+			NumServices:   3,
 		},
 		GoTypes:           file_replay_proto_goTypes,
 		DependencyIndexes: file_replay_proto_depIdxs,

@@ -656,3 +656,109 @@ var Conflicts_ServiceDesc = grpc.ServiceDesc{
 	},
 	Metadata: "replay.proto",
 }
+
+const (
+	FullSyncs_Decide_FullMethodName = "/zankv.replay.v1.FullSyncs/Decide"
+)
+
+// FullSyncsClient is the client API for FullSyncs service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+type FullSyncsClient interface {
+	// Decide carries out an operator's decision about a partition's unfinished full sync. It may be repeated. Only the
+	// leader answers. Releases up to 1.4.0 lack the service.
+	Decide(ctx context.Context, in *DecideRequest, opts ...grpc.CallOption) (*DecideResponse, error)
+}
+
+type fullSyncsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewFullSyncsClient(cc grpc.ClientConnInterface) FullSyncsClient {
+	return &fullSyncsClient{cc}
+}
+
+func (c *fullSyncsClient) Decide(ctx context.Context, in *DecideRequest, opts ...grpc.CallOption) (*DecideResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DecideResponse)
+	err := c.cc.Invoke(ctx, FullSyncs_Decide_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// FullSyncsServer is the server API for FullSyncs service.
+// All implementations must embed UnimplementedFullSyncsServer
+// for forward compatibility.
+type FullSyncsServer interface {
+	// Decide carries out an operator's decision about a partition's unfinished full sync. It may be repeated. Only the
+	// leader answers. Releases up to 1.4.0 lack the service.
+	Decide(context.Context, *DecideRequest) (*DecideResponse, error)
+	mustEmbedUnimplementedFullSyncsServer()
+}
+
+// UnimplementedFullSyncsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedFullSyncsServer struct{}
+
+func (UnimplementedFullSyncsServer) Decide(context.Context, *DecideRequest) (*DecideResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Decide not implemented")
+}
+func (UnimplementedFullSyncsServer) mustEmbedUnimplementedFullSyncsServer() {}
+func (UnimplementedFullSyncsServer) testEmbeddedByValue()                   {}
+
+// UnsafeFullSyncsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to FullSyncsServer will
+// result in compilation errors.
+type UnsafeFullSyncsServer interface {
+	mustEmbedUnimplementedFullSyncsServer()
+}
+
+func RegisterFullSyncsServer(s grpc.ServiceRegistrar, srv FullSyncsServer) {
+	// If the following call panics, it indicates UnimplementedFullSyncsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&FullSyncs_ServiceDesc, srv)
+}
+
+func _FullSyncs_Decide_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DecideRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FullSyncsServer).Decide(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: FullSyncs_Decide_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FullSyncsServer).Decide(ctx, req.(*DecideRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// FullSyncs_ServiceDesc is the grpc.ServiceDesc for FullSyncs service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var FullSyncs_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "zankv.replay.v1.FullSyncs",
+	HandlerType: (*FullSyncsServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Decide",
+			Handler:    _FullSyncs_Decide_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "replay.proto",
+}

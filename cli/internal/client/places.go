@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 )
@@ -37,6 +38,32 @@ func (c *Cluster) PlacesOf(ctx context.Context, namespace string, partitions int
 				return err
 			})
 			return Wrong(fmt.Sprintf("the positions of %s-%d in cluster %s", namespace, number, c), err)
+		})
+	}
+	return all, group.Wait()
+}
+
+// stalePlaces is Places with the first replica of each partition that answers.
+func (c *Cluster) stalePlaces(ctx context.Context, namespace string) ([]*replaypb.PlacesResponse, error) {
+	top, err := c.Topology(ctx, namespace)
+	if err != nil {
+		return nil, err
+	}
+	all := make([]*replaypb.PlacesResponse, len(top.Partitions))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(placesAtOnce)
+	for i, p := range top.Partitions {
+		ask := func(ctx context.Context, n client.Node) (err error) {
+			all[i], err = replaypb.NewReplayClient(n.Conn).Places(ctx,
+				&replaypb.PlacesRequest{Namespace: namespace, Partition: p.Number})
+			return err
+		}
+		group.Go(func() error {
+			var err error = problem.New(problem.Elsewhere, "it has no replica")
+			for j := 0; j < len(p.Replicas) && err != nil; j++ {
+				err = c.nodes.At(ctx, p.Replicas[j], askWithin, ask)
+			}
+			return Wrong(fmt.Sprintf("the positions of %s-%d in cluster %s", namespace, p.Number, c), err)
 		})
 	}
 	return all, group.Wait()

@@ -89,6 +89,7 @@ func TestJudge(t *testing.T) {
 			func(p *Picture) { p.Etcd.Members = []EtcdMember{{}, {}, {Down: "gone"}} }, 5, "etcd-member-down w", true},
 		"etcd hides its size": {func(p *Picture) { p.Etcd.Unasked = []string{"size"} }, 0, "etcd-unasked w", true},
 		"a restore":           {func(p *Picture) { p.Restores = []Restore{{Namespace: "a"}} }, 0, "restore-unfinished w a", true},
+		"a full sync":         {func(p *Picture) { p.FullSyncs = []FullSync{{Namespace: "a"}} }, 0, "full-sync-unfinished w a", true},
 		"a late backup":       {func(p *Picture) { p.LateBackups = []LateBackup{{Namespace: "a"}} }, 0, "backup-overdue w a", true},
 		"an import":           {func(p *Picture) { p.Imports = []Import{{Namespace: "a", Reported: p.Now.Add(time.Hour)}} }, 0, "importing w a", true},
 		"a silent import":     {func(p *Picture) { p.Imports = []Import{{Namespace: "a"}} }, 0, "import-stuck w a", true},

@@ -48,6 +48,7 @@ func conditions(p *Picture) (all []Finding) {
 	all = append(all, staleMetadata(p)...)
 	all = append(all, lateBackups(p)...)
 	all = append(all, unfinishedRestores(p)...)
+	all = append(all, unfinishedSyncs(p)...)
 	all = append(all, imports(p)...)
 	all = append(all, diskSpace(p)...)
 	all = append(all, diskSaturated(p)...)

@@ -37,6 +37,7 @@ type Picture struct {
 	StaleNamespaces []string
 	LateBackups     []LateBackup
 	Restores        []Restore
+	FullSyncs       []FullSync
 	Imports         []Import // of the namespaces whose first partition is led here
 	Disk, LogDisk   Disk     // usually the same
 	Etcd            Etcd

@@ -2,6 +2,7 @@ package intake
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -22,14 +23,15 @@ func (r *Receiver) BeginSync(ctx context.Context, begin *Begin) (store.Sender, e
 		return to, r.senderError(begin.Sender, fmt.Errorf("%w: a full sync without a base", ErrMalformed))
 	}
 	rowKey := senderRowKey(begin.Sender)
-	err := r.core.Run(ctx, r.task(Writes, rowKey, func() (Ending, error) {
+	err := r.core.Run(ctx, r.task(Barrier, rowKey, func() (Ending, error) {
 		held := r.senders[rowKey]
 		if held == nil {
 			return 0, refusal(RefusedState, nil, "the sender isn't known here: open it first")
 		}
-		if err := r.refuseAhead(&held.at, begin.Time); err != nil {
+		if err := cmp.Or(r.SyncRecords().refuse(held, begin.Life), r.refuseAhead(&held.at, begin.Time)); err != nil {
 			return 0, err
 		}
+		r.SyncRecords().begin(r.core.Open(), held, begin.Life)
 		to = r.begun(&held.at, begin)
 		r.moveRow(r.core.Open(), move{rowKey: rowKey, to: &knownSender{id: begin.Sender, at: to}}, store.SenderChange(begin.Sender, &to))
 		return Written, nil
@@ -214,7 +216,7 @@ func (c *chunkCall) refusal(held *knownSender) error {
 		return refusal(RefusedState, nil, "the sender isn't known here: open it first")
 	}
 	at := &held.at
-	if err := r.refuseTypes(at, chunk.Rows); err != nil {
+	if err := cmp.Or(r.SyncRecords().refuse(held, chunk.Life), r.refuseTypes(at, chunk.Rows)); err != nil {
 		return err
 	}
 	sync := at.Sync

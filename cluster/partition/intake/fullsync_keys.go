@@ -59,7 +59,7 @@ func (c *chunkCall) evaluate(b *Batch, at *store.Sender) (Ending, error) {
 		r.rollbackTo(b, &start)
 		return 0, err
 	}
-	c.move(b, at)
+	c.move(b, at, len(b.Event.Mutations) > start.mutations)
 	return Written, nil
 }
 
@@ -372,8 +372,8 @@ func (c *chunkCall) leave() error {
 	return c.walk.Err()
 }
 
-// move adds the sender's new state to the batch that holds the changes.
-func (c *chunkCall) move(b *Batch, at *store.Sender) {
+// move adds the sender's new state to the batch that holds the changes. copied says that there are any.
+func (c *chunkCall) move(b *Batch, at *store.Sender, copied bool) {
 	r := c.r
 	to, sync := *at, *at.Sync
 	to.Sync = &sync
@@ -388,7 +388,9 @@ func (c *chunkCall) move(b *Batch, at *store.Sender) {
 	c.last = to.Sync
 	c.begun++
 	r.clusters.assignAll(b, r.core.Store().State().Clusters)
-	r.moveRow(b, move{rowKey: c.rowKey, to: &knownSender{id: c.chunk.Sender, at: to}, counted: c.p.counted}, store.SenderChange(c.chunk.Sender, &to))
+	known := &knownSender{id: c.chunk.Sender, at: to}
+	r.SyncRecords().advance(b, known, copied)
+	r.moveRow(b, move{rowKey: c.rowKey, to: known, counted: c.p.counted}, store.SenderChange(c.chunk.Sender, &to))
 	c.done = c.p.replayed
 	c.done.Sender = to
 }

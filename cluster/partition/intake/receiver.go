@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
+	"sync/atomic"
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -38,6 +39,7 @@ type Receiver struct {
 	replaying replaying
 	sinking   watermarkCheck
 	outcomes  outcomeCounters
+	syncs     atomic.Pointer[map[string]store.SyncRecord] // see SyncRecords.Applied
 }
 
 // term is what the leader of one term knows about other clusters: copies of the partition's rows,
@@ -89,7 +91,7 @@ func (r Hooks) Begin(c *Clusters) error {
 	r.outcomes.reset()
 	since, err := r.core.Store().Replicates()
 	r.replicates = !since.IsZero()
-	return errors.Join(err, r.readSenders(), r.readConflictLog(), r.noteSynced())
+	return errors.Join(err, r.readSenders(), r.SyncRecords().load(), r.readConflictLog(), r.noteSynced())
 }
 
 func (r *Receiver) readSenders() error {

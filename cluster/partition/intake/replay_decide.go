@@ -146,6 +146,7 @@ func (c *rangeCall) move(b *Batch, at *store.Sender, end *savepoint) {
 	}
 	r.clusters.assignAll(b, r.core.Store().State().Clusters)
 	known := &knownSender{id: c.rng.Sender, at: to, wall: wall}
+	r.SyncRecords().advance(b, known, false)
 	r.moveRow(b, move{rowKey: c.rowKey, to: known, counted: end.counted}, store.SenderChange(c.rng.Sender, &to))
 	c.done, c.again = end.replayed, true
 	c.done.Sender = to

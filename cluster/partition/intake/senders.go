@@ -50,6 +50,7 @@ type move struct {
 	removed, switches bool
 	counted           outcomes
 	forgotten         []store.Origin // the new content, if the row is that of forgotten clusters
+	sync              *SyncState     // the same for the record of a full sync
 }
 
 func senderRowKey(id store.SenderID) string { return "s" + string(store.SenderKey(id)) }
@@ -109,6 +110,7 @@ func (r *Receiver) ForgetSender(ctx context.Context, id store.SenderID) error {
 			return 0, err
 		}
 		r.closeSkips(b, id)
+		r.SyncRecords().forget(b, id.Cluster)
 		r.moveRow(b, move{rowKey: rowKey, to: known, removed: true}, store.SenderChange(id, nil))
 		return Written, nil
 	})))
@@ -159,7 +161,9 @@ func (r *Receiver) writeSender(ctx context.Context, id store.SenderID, life Life
 		if held == nil {
 			r.dropForgotten(b, id.Cluster)
 		}
-		r.moveRow(b, move{rowKey: rowKey, to: &knownSender{id: id, at: to}, switches: true}, store.SenderChange(id, &to))
+		known := &knownSender{id: id, at: to}
+		r.SyncRecords().adopt(b, &at, known, life)
+		r.moveRow(b, move{rowKey: rowKey, to: known, switches: true}, store.SenderChange(id, &to))
 		p = r.describeSender(&to, life)
 		return Written, nil
 	}))
@@ -348,6 +352,9 @@ func (r *Receiver) settleMoves(b *Batch, applied bool) {
 		}
 		if m.rowKey == forgottenRowKey {
 			r.forgotten = m.forgotten
+		}
+		if m.sync != nil {
+			r.SyncRecords().settle(m.sync)
 		}
 		r.outcomes.add(&m.counted)
 		r.replicates = r.replicates || m.switches

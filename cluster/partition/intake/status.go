@@ -2,6 +2,8 @@ package intake
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -16,6 +18,7 @@ type ReplicationStatus struct {
 	Watermark  int64
 	Senders    []SenderState  // in order of id
 	Peers      []PeerState    // in order of id
+	Syncs      []SyncState    // in order of cluster
 	Origins    Origins        // without those that are gone
 	Forgotten  []store.Origin // those that are gone
 	// ConflictRows is the number of records in the conflict log, and ConflictBytes the size of all
@@ -82,7 +85,7 @@ func (r *Receiver) readReplicationStatus(s *store.Store) (p ReplicationStatus, e
 	if err != nil {
 		return p, err
 	}
-	if p.Senders, err = r.senderStates(snap, origins, p.Watermark); err != nil {
+	if err := r.addSenders(&p, snap, origins); err != nil {
 		return p, err
 	}
 	p.Origins.Time, p.Origins.Wall = state.Clock, state.Wall
@@ -105,20 +108,27 @@ func (r *Receiver) readReplicationStatus(s *store.Store) (p ReplicationStatus, e
 	return p, err
 }
 
-func (r *Receiver) senderStates(snap *store.Snapshot, origins []store.Origin, watermark int64) ([]SenderState, error) {
-	var states []SenderState
+// addSenders adds the senders and their full syncs to a status that has the watermark.
+func (r *Receiver) addSenders(p *ReplicationStatus, snap *store.Snapshot, origins []store.Origin) error {
 	all := make(sources)
 	err := snap.Senders(func(id store.SenderID, at store.Sender) bool {
-		states, all[sourceOf(id)] = append(states, SenderState{ID: id, Sender: at}), &knownSender{id: id, at: at}
+		p.Senders, all[sourceOf(id)] = append(p.Senders, SenderState{ID: id, Sender: at}), &knownSender{id: id, at: at}
 		return true
 	})
-	r.assumeSkips(all)
-	for i := range states {
-		s := &states[i]
-		at := &all[sourceOf(s.ID)].at
-		s.Missing, s.NeedsSync = all.missing(at, origins), all.needsSync(at, watermark)
+	if err != nil {
+		return err
 	}
-	return states, err
+	r.assumeSkips(all)
+	for i := range p.Senders {
+		s := &p.Senders[i]
+		at := &all[sourceOf(s.ID)].at
+		s.Missing, s.NeedsSync = all.missing(at, origins), all.needsSync(at, p.Watermark)
+	}
+	records, err := all.syncRecords(snap)
+	for _, cluster := range slices.Sorted(maps.Keys(records)) {
+		p.Syncs = append(p.Syncs, SyncState{cluster, records[cluster], all.progress(cluster)})
+	}
+	return err
 }
 
 // outcomes counts logged conflicts by conflict.Reason.

@@ -82,6 +82,7 @@ func (s *Server) Register(g grpc.ServiceRegistrar) {
 	replaypb.RegisterConflictsServer(g, s)
 	replaypb.RegisterLibrariesServer(g, libraryServer{server: s})
 	replaypb.RegisterRestoredServer(g, restoredServer{server: s})
+	replaypb.RegisterFullSyncsServer(g, fullSyncServer{server: s})
 	replaypb.RegisterProfilesServer(g, profileServer{server: s})
 	replaypb.RegisterImportServer(g, importServer{server: s})
 	if s.opts.Catalog != nil {
@@ -204,7 +205,8 @@ func (s *Server) Open(ctx context.Context, req *replaypb.OpenRequest) (*replaypb
 
 // Begin implements the service.
 func (s *Server) Begin(ctx context.Context, req *replaypb.BeginRequest) (*replaypb.OpenResponse, error) {
-	return s.place(req.GetNamespace(), req.GetPartition(), req.GetSender(), func(t *led, sender senderCut) (intake.SenderStatus, error) {
+	var record *replaypb.SyncRecord
+	begin := func(t *led, sender senderCut) (intake.SenderStatus, error) {
 		b := &intake.Begin{
 			Sender: sender.id, Life: sender.life, Base: positionOf(req.GetBase()), Time: req.GetTime(), Horizons: req.GetHorizons(), Gaps: gapsOf(req.GetGaps()), Anew: req.GetAnew(),
 		}
@@ -218,8 +220,14 @@ func (s *Server) Begin(ctx context.Context, req *replaypb.BeginRequest) (*replay
 		}
 		p.NeedsSync, p.Why = true, "a full sync is under way"
 		p.Sender, err = t.BeginSync(ctx, b)
+		record = begunPB(t.Target, sender.id.Cluster)
 		return p, err
-	})
+	}
+	resp, err := s.place(req.GetNamespace(), req.GetPartition(), req.GetSender(), begin)
+	if err == nil {
+		resp.Sync = record
+	}
+	return resp, err
 }
 
 func checkBegin(b *intake.Begin) error {
@@ -323,5 +331,9 @@ func (s *Server) Places(_ context.Context, req *replaypb.PlacesRequest) (*replay
 	if err != nil {
 		return nil, s.answer((&led{Target: t, server: s, namespace: req.GetNamespace(), number: req.GetPartition()}).problem(err))
 	}
-	return s.placesPB(&p), nil
+	resp := s.placesPB(&p)
+	for _, sync := range p.Syncs {
+		resp.Syncs = append(resp.Syncs, syncPB(t, sync))
+	}
+	return resp, nil
 }

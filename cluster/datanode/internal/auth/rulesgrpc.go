@@ -50,6 +50,7 @@ var grpcRules = access.Table{
 	"/zankv.replay.v1.Restored/Release":    relinks,
 	"/zankv.replay.v1.Restored/Mark":       purges,
 	"/zankv.replay.v1.Restored/Discard":    purges,
+	"/zankv.replay.v1.FullSyncs/Decide":    purges,
 	"/zankv.replay.v1.Restores/List":       sends,
 	"/zankv.replay.v1.Restores/Change":     purges,
 	"/zankv.replay.v1.Conflicts/List":      reads,

@@ -263,6 +263,7 @@ func (m *Health) Look(ctx context.Context) *health.Picture {
 		p.Driver = *d
 	}
 	m.o.Scrubs.AddTo(p)
+	p.FullSyncs = lookAtFullSyncs(m.o.Table)
 	if p.Pace.Hung == "" { // a store may not answer
 		p.Imports = lookAtImports(m.o.Table)
 	}
