@@ -180,6 +180,7 @@ func (w *Writer) beginLane(ctx context.Context, l *lane, base *changefeed.Base) 
 	if err != nil {
 		return err
 	}
+	w.sink.warnOfNoWayBack(l.n, r.Sync)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if bytes.Compare(r.Through, w.snap.after) < 0 {
