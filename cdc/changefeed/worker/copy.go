@@ -158,6 +158,9 @@ func (a *attempt) event(item *changefeed.Item) error {
 	if a.to.excludes(st.Position, ev.Time) {
 		return errFinished
 	}
+	if err := a.noteFullSync(item); err != nil {
+		return err
+	}
 	switch err := a.writer.Event(a.write, st, ev, item.Names); {
 	case errors.Is(err, changefeed.ErrNeedsState):
 		a.replaced = st.Position

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"context"
 	"time"
 
 	"github.com/zankv/zankv/cdc/changefeed"
@@ -17,15 +18,21 @@ func (a *attempt) beginGap() error {
 	if a.joinsLate() {
 		return nil
 	}
-	if w.spec.OnGap == changefeed.GapFail { // the events before the gap can't be read again
-		if err := a.flush(); err != nil {
-			return err
-		}
-		if err := a.wait(a.read, w.track.lastEvent()); err != nil {
-			return err
-		}
+	if err := a.flushBeforeGap(); err != nil {
+		return err
 	}
 	return w.openGap(a.at.After, w.checkpoint().Time, "")
+}
+
+// flushBeforeGap makes the sink's events durable if the changefeed is about to stop. The log may not have them later.
+func (a *attempt) flushBeforeGap() error {
+	if a.w.spec.OnGap != changefeed.GapFail {
+		return nil
+	}
+	if err := a.flush(); err != nil {
+		return err
+	}
+	return a.wait(a.read, a.w.track.lastEvent())
 }
 
 // openGap records that the sink lacks the changes after a position, which has the time from. why is Gap.Why. It returns
@@ -35,6 +42,11 @@ func (w *worker) openGap(after event.Position, from int64, why string) error {
 	defer w.mu.Unlock()
 	p := &w.mu.progress
 	p.Gap = withGap(w.spec, p, changefeed.Gap{After: after, From: from, Why: why})
+	return w.stopAtGap(p)
+}
+
+// stopAtGap returns an error if the changefeed may not go beyond a partition's gap.
+func (w *worker) stopAtGap(p *changefeed.Progress) error {
 	if w.spec.OnGap != changefeed.GapFail || w.spec.OpenGap(p) == nil || p.Snapshot {
 		return nil
 	}
@@ -123,11 +135,15 @@ func (a *attempt) saveGapEnd(base *changefeed.Base) error {
 		gap.Found = foundNow(w.spec)
 	}
 	gap.Through, gap.Until = base.Stamp.Position, base.Time
+	return w.saveGap(a.read, &gap)
+}
+
+func (w *worker) saveGap(ctx context.Context, gap *changefeed.Gap) error {
 	w.mu.Lock()
-	w.mu.progress.Gap = &gap
+	w.mu.progress.Gap = gap
 	w.mu.Unlock()
 	w.wake()
-	return w.awaitSaved(a.read, func(p *changefeed.Progress) bool { return p.Gap == &gap || w.mu.progress.Gap != &gap })
+	return w.awaitSaved(ctx, func(p *changefeed.Progress) bool { return p.Gap == gap || w.mu.progress.Gap != gap })
 }
 
 // gapFilled forgets a gap at which the changefeed had stopped, because the changes after that position have

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/conflict"
 )
 
 // moment returns a time in a form that --since and tail's --from accept.
@@ -90,6 +91,9 @@ func notes(m *event.Mutation, names event.Names, removed bool) (all []string) {
 	}
 	if m.Command != "" && m.Command != m.Op.String() {
 		all = append(all, "by "+m.Command)
+	}
+	if m.Command == conflict.TakeoverCommand {
+		all = append(all, "(the changes that led to this are missing)")
 	}
 	if o := m.Origin; o != nil {
 		all = append(all, fmt.Sprintf("from cluster %s (partition %d, %s)", names.ID(o.Cluster), o.Partition, o.Position))

@@ -11,6 +11,7 @@ import (
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/cdc/reading"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/conflict"
 )
 
 // printer reads one partition and prints its events into chunks.
@@ -25,6 +26,7 @@ type printer struct {
 	meter      *reading.Meter
 	validator  event.Validator
 	any        bool // an event came, shown or not
+	syncing    bool // the last event was one of a full sync
 
 	chunk       *chunk
 	home        chan *chunk
@@ -115,6 +117,7 @@ func (p *printer) item(item *feed.Item) error {
 	if _, err := p.validator.Event(item.Stamp, item.Event, item.Names); err != nil {
 		return err
 	}
+	p.warnOfFullSync(item)
 	var shown bool
 	var err error
 	p.chunk.text, shown, err = p.format.Event(p.chunk.text, item.Stamp, item.Event, item.Names)
@@ -123,6 +126,19 @@ func (p *printer) item(item *feed.Item) error {
 		err = io.EOF
 	}
 	return err
+}
+
+// warnOfFullSync names the gap that a full sync leaves, even if the filters show none of its keys.
+func (p *printer) warnOfFullSync(item *feed.Item) {
+	was := p.syncing
+	p.syncing = false
+	for i := range item.Event.Mutations {
+		p.syncing = p.syncing || item.Event.Mutations[i].Command == conflict.TakeoverCommand
+	}
+	if p.syncing && !was && p.feed.Logger != nil {
+		p.feed.Logger.Warn("the changes have a gap: a full sync has copied keys without the changes that led to them",
+			"partition", fmt.Sprintf("%s-%d", p.feed.Namespace, p.feed.Partition), "position", item.Bookmark.String())
+	}
 }
 
 func (p *printer) bookmark(item *feed.Item) error {
