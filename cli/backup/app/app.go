@@ -246,7 +246,7 @@ func (j *job) backUp(c *cli.Context, table string) error {
 		f.Message = "the backup is complete, but point-in-time recovery has a gap: " + f.Message
 		return f
 	}
-	if err := checkWhole(c, nodes, top); err != nil {
+	if err := checkWhole(c, nodes, top, made); err != nil {
 		return err
 	}
 	if whole {

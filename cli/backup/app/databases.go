@@ -58,12 +58,19 @@ func prepare(c *cli.Context, nodes []string, top *replaypb.TopologyResponse, say
 	for i := 0; i < len(all) && !c.Bool("stale"); i++ {
 		var err error
 		if all[i].AtLeast, err = dump.Applied(c.Context, nodes, all[i].Namespace); err != nil {
-			f := failure.Of(err)
-			f.Action = "--stale backs up what the remaining replicas have, without asking the leaders"
-			return all, f
+			return all, adviseStale(c, err)
 		}
 	}
 	return all, nil
+}
+
+// adviseStale adds the remedy to the error of a question to the leaders.
+func adviseStale(c *cli.Context, err error) error {
+	f := failure.Of(err)
+	if !c.Bool("stale") {
+		f.Action = "--stale backs up what the remaining replicas have, without asking the leaders"
+	}
+	return f
 }
 
 func (all sources) close() {

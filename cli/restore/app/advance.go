@@ -175,6 +175,10 @@ func lacksOf(r *pitr.Result, say func(string)) (all []string) {
 	for _, damage := range r.Damage {
 		all = append(all, "the restore may lack the latest changes: "+damage.Error())
 	}
+	if r.Torn != nil {
+		all = append(all, fmt.Sprintf("the restored data may be inconsistent: %s, and the archive doesn't show its "+
+			"end; %s", r.Torn, r.Torn.Advice()))
+	}
 	switch why := r.LibrariesUnknown; {
 	case why == "":
 	case r.LibrariesUsed:

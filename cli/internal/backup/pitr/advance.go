@@ -61,6 +61,8 @@ type Result struct {
 	LibrariesUsed bool
 	// Damage has an error for each partition whose archive ends in damage before the moment.
 	Damage []error
+	// Torn is the oldest full sync that isn't known to have ended at the moment, or nil.
+	Torn *Syncing
 }
 
 type run struct {
@@ -76,6 +78,7 @@ type run struct {
 	touched Touched
 	spill   spill
 	flushes flushes
+	syncing []Syncing // by partition
 }
 
 // Make makes the backup.
@@ -110,7 +113,7 @@ func Make(ctx context.Context, o Options) (Result, error) {
 		return Result{}, err
 	}
 	r.maker = backupdir.NewMaker(o.Dir, next)
-	r.keys = make([]int64, r.cut.Partitions)
+	r.keys, r.syncing = make([]int64, r.cut.Partitions), make([]Syncing, r.cut.Partitions)
 	r.spill.lines = sorted.NewWriter(o.Dir)
 	err = r.all(ctx)
 	if err = errors.Join(err, r.spill.lines.Remove()); err != nil {
@@ -120,6 +123,9 @@ func Make(ctx context.Context, o Options) (Result, error) {
 	for i := range r.cuts {
 		r.result.Reached.Positions[r.cuts[i].Partition] = r.cuts[i].Position
 		r.cuts[i].Keys = r.keys[r.cuts[i].Partition]
+		if s := &r.syncing[i]; s.Open() && (r.result.Torn == nil || s.Began < r.result.Torn.Began) {
+			r.result.Torn = s
+		}
 	}
 	if r.To.Positions != nil { // a change of libraries may lie between the last event and that position
 		r.result.Reached = r.To
@@ -199,10 +205,13 @@ func (r *run) events(ctx context.Context, e era, c *backupfmt.Cut, to *Moment) e
 			return err
 		}
 		if to.before(c.Partition, item) {
-			return nil
+			return r.syncing[c.Partition].refuseWithin(ctx, item, stream)
 		}
 		if item.Event == nil {
 			continue
+		}
+		for partition := range heirs.All() {
+			r.syncing[partition].Add(item)
 		}
 		for i := range item.Event.Mutations {
 			if item.Event.Mutations[i].Op == event.OpRange {

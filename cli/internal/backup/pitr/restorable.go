@@ -23,26 +23,28 @@ type Moments struct {
 
 // Restorable reads the archives of some backups and returns the moments that can be restored in all
 // their databases, in order. If an archive has a gap or is damaged, problem says so, and the moments
-// are those on both sides.
+// are those on both sides. They leave out full syncs too.
 func Restorable(ctx context.Context, sets []Set) (all []Moments, problem error) {
 	sets = slices.DeleteFunc(withLater(sets), func(s Set) bool { return s[0].Archive == nil })
 	slices.SortFunc(sets, func(a, b Set) int { return a[0].Started.Compare(b[0].Started) })
 	reached := map[*backupfmt.Manifest]time.Time{}
 	warnings := map[string]string{} // by Moments.Archive
+	torn := map[string]tears{}      // the same
 	var problems []error
 	archived := slices.DeleteFunc(slices.Concat(sets...), func(m *backupfmt.Manifest) bool { return m.Archive == nil })
 	for _, own := range groups(archived, sourceOf) {
-		problem := sourceOf(own[0]).reach(ctx, own, reached)
+		s := &survey{source: sourceOf(own[0])}
+		problem, uri := s.reach(ctx, own, reached), shown(s.URI)
 		for _, m := range own {
 			warning, err := reachLibraries(ctx, m, reached)
-			uri := shown(m.Archive.URI)
+			s.tears.endAt(m)
 			problem, warnings[uri] = cmp.Or(problem, err), cmp.Or(warnings[uri], warning)
 		}
-		problems = append(problems, problem)
+		problems, torn[uri] = append(problems, cmp.Or(problem, s.tears.problem())), append(torn[uri], s.tears...)
 	}
 	problem = errors.Join(problems...)
 	for _, own := range groups(sets, func(s Set) source { return sourceOf(s[0]) }) {
-		all = append(all, moments(own, reached, problem == nil)...)
+		all = append(all, torn[shown(own[0][0].Archive.URI)].cut(moments(own, reached, problem == nil))...)
 	}
 	for i := range all {
 		all[i].Warning = warnings[all[i].Archive]
@@ -62,9 +64,15 @@ func groups[T any](list []T, key func(T) source) (all [][]T) {
 	return all
 }
 
+// survey reads the archive of one database.
+type survey struct {
+	source
+	tears tears
+}
+
 // reach notes the time up to which the archive continues all partitions of each backup. The backups
 // are in order.
-func (s source) reach(
+func (s *survey) reach(
 	ctx context.Context, backups []*backupfmt.Manifest, reached map[*backupfmt.Manifest]time.Time,
 ) (problem error) {
 	var starts []*backupfmt.Manifest
@@ -93,7 +101,7 @@ func (s source) reach(
 }
 
 // reachInEra is reach up to the next growth.
-func (s source) reachInEra(
+func (s *survey) reachInEra(
 	ctx context.Context, backups []*backupfmt.Manifest, reached map[*backupfmt.Manifest]time.Time,
 ) (problem error) {
 	for n := range uint32(maxPartitions(backups)) {
@@ -156,19 +164,21 @@ func begin(m *backupfmt.Manifest) time.Time {
 	for i := range m.Cuts {
 		first = max(first, m.Cuts[i].Clock)
 	}
-	return time.Unix(0, first).Add(time.Second - 1).Truncate(time.Second)
+	return nextSecond(time.Unix(0, first))
 }
+
+func nextSecond(t time.Time) time.Time { return t.Add(time.Second - 1).Truncate(time.Second) }
 
 // ends returns for each cut of a partition the time up to which the archive continues it. The cuts
 // are in order, so that each event is read once.
-func (s source) ends(ctx context.Context, partition uint32, cuts []*backupfmt.Cut) (all []time.Time, problem error) {
+func (s *survey) ends(ctx context.Context, partition uint32, cuts []*backupfmt.Cut) (all []time.Time, problem error) {
 	r, err := Read(&s.Archive, s.cluster, s.namespace, partition)
 	if err != nil {
 		return make([]time.Time, len(cuts)), err
 	}
 	var problems []error
 	for len(all) < len(cuts) {
-		n, end, err := follow(ctx, r, cuts[len(all):])
+		n, end, err := s.follow(ctx, r, cuts[len(all):])
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
@@ -180,16 +190,20 @@ func (s source) ends(ctx context.Context, partition uint32, cuts []*backupfmt.Cu
 
 // follow reads the archive behind the first cut, up to its end or a problem. It returns the number
 // of cuts that it passed, and the time that it reached.
-func follow(ctx context.Context, r *archive.Reader, cuts []*backupfmt.Cut) (passed int, end time.Time, err error) {
+func (s *survey) follow(ctx context.Context, r *archive.Reader, cuts []*backupfmt.Cut,
+) (passed int, end time.Time, err error) {
 	stream, err := After(ctx, r, cuts[0])
 	if err != nil {
 		return 1, time.Time{}, err
 	}
 	defer stream.Close()
+	var syncing tear
+	defer s.tears.leave(&syncing)
 	at, chain := cuts[0].Position, cuts[0].Chain
 	for {
 		for passed < len(cuts) && cuts[passed].Position == at && cuts[passed].Chain == chain {
 			passed++
+			s.tears.leave(&syncing)
 		}
 		item, err := stream.Next(ctx)
 		if errors.Is(err, io.EOF) && stream.growth != nil {
@@ -206,6 +220,7 @@ func follow(ctx context.Context, r *archive.Reader, cuts []*backupfmt.Cut) (pass
 			end = time.Unix(0, item.Time)
 			continue
 		}
+		s.tears.add(&syncing, item)
 		end, at, chain = time.Unix(0, item.Event.Time), item.Stamp.Position, item.Stamp.Chain
 	}
 }
