@@ -25,7 +25,8 @@ Exit codes and error codes:
    0                 done
    1  error          something failed; see the message
    1  differ         diff or loss found something; everything is printed, and there is no message
-   1  unhealthy      status found a namespace or database that isn't replicated, or missing writes
+   1  unhealthy      status found a namespace or database that isn't replicated, or missing writes; \
+                     fullsync found an unfinished sync
    1  not-supported  the node's release is too old for the request
    2  usage          invalid command line
    2  invalid        the arguments contradict each other, or don't fit the clusters
@@ -51,7 +52,7 @@ func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 		Commands: program.TakePassword(
 			diffCommand(), undoCommand(), applyCommand(), lossCommand(), exportCommand(), conflictsCommand(),
 			switchoverCommand(), failoverCommand(), failbackCommand(), statusCommand(), closeCommand(),
-			restoredCommand(),
+			restoredCommand(), fullSyncCommand(),
 		),
 	})
 	program.Each(app.Commands, func(c *cli.Command) {

@@ -73,7 +73,7 @@ func runApply(c *cli.Context) error {
 	}
 	a := &applying{c: c, path: c.Args().First()}
 	defer a.close()
-	counts, further, err := countPlan(a.path, c.App.ErrWriter)
+	counts, further, err := a.countPlan()
 	if err == nil {
 		err = a.open(counts[plan.TakeA]+counts[plan.TakeB] == 0)
 	}
@@ -112,6 +112,7 @@ type applying struct {
 	plan    *plan.Reader
 	sides   apply.Sides // of the plan's namespace
 	through int
+	back    takingBack
 	closers []func()
 }
 
@@ -143,6 +144,9 @@ func (a *applying) carryOut(further []int) error {
 			return err
 		}
 	}
+	if err := a.back.halt(c.Context, a.sides.A); err != nil {
+		return err
+	}
 	r, err := apply.Run(c.Context, o)
 	if err != nil {
 		return err
@@ -157,6 +161,9 @@ func (a *applying) carryOut(further []int) error {
 	if err == nil && r.Left > 0 {
 		err = failure.New(failure.Conflict, a.planAgain(leftAdvice), "%s left; %s names them",
 			term.Count(r.Left, "key"), path)
+	}
+	if err == nil {
+		err = a.back.end(c.Context, a.sides.A)
 	}
 	return err
 }
@@ -226,7 +233,8 @@ func (a *applying) printLacking() error {
 
 // countPlan reads a whole plan, so that a mistake in it is found before anything is written. It also
 // returns the further databases in which keys are to be written.
-func countPlan(path string, warnings io.Writer) (counts map[plan.Choice]uint64, further []int, err error) {
+func (a *applying) countPlan() (counts map[plan.Choice]uint64, further []int, err error) {
+	path, warnings := a.path, a.c.App.ErrWriter
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, nil, failure.New(failure.NotFound, "", "%w", err)
@@ -248,7 +256,9 @@ func countPlan(path string, warnings io.Writer) (counts map[plan.Choice]uint64, 
 		if r.Unfinished() {
 			fmt.Fprintf(warnings, "warning: %s has no #end: its apply was interrupted, or the file is cut short\n", path)
 		}
-		return counts, further, nil
+		if a.back, err = newTakingBack(r, counts[plan.Put]); err == nil {
+			return counts, further, nil
+		}
 	}
 	return nil, nil, failure.New(failure.Invalid, "", "%s: %w", path, err)
 }

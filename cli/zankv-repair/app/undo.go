@@ -31,12 +31,16 @@ write of a damaged value stays, but its key counts as unsure, and the plan offer
 The earlier values come from the last backup before the window, its archive, and the log. Without --backup, the plan
 leaves the keys whose earlier value isn't in the log.
 
+--command fullsync takes back an unfinished full sync. It needs no --from, because each partition knows where that
+began.
+
 The exit code is 0 if the plan takes back all selected changes, and 6 if it leaves keys or is unsure of some.
 
 Examples:
    zankv-repair undo --from 45m --until 30m --table users --backup /backup --plan undo.txt
    zankv-repair undo --from 45m --table users --field email --value null --plan undo.txt
    zankv-repair undo --from 0=2-1041,1=2-99 --command flushdb --backup /backup --plan undo.txt
+   zankv-repair undo --command fullsync --plan undo.txt
    zankv-repair apply undo.txt`
 
 func undoCommand() *cli.Command {
@@ -106,6 +110,10 @@ func runUndo(c *cli.Context) error {
 	case s.Seen.FullSync != 0:
 		return failure.New(failure.Conflict, "plan in the cluster that took the writes, or compare with its backup",
 			"the plan may lack keys: %s", fullSyncGap(s))
+	case s.Torn != nil:
+		return failure.New(failure.Conflict,
+			fmt.Sprintf("see zankv-repair fullsync --nodes %s --namespace %s", peer, o.Live.Namespace),
+			"the data stays inconsistent: a full sync is unfinished in %s", strings.Join(s.Torn, ", "))
 	case s.Total.Unsure > 0:
 		return failure.New(failure.Conflict, "check the plan's lines with the word unsure, and apply it",
 			"later writes of %s may have depended on the damage", term.Count(s.Total.Unsure, "key"))
@@ -122,8 +130,13 @@ func undoOptions(c *cli.Context) (o *undo.Options, err error) {
 			}
 		},
 	}
+	if o.Commands, err = writeCommands(c); err != nil {
+		return nil, err
+	}
+	o.OnlyUnfinished = !c.IsSet("from") && slices.Equal(o.Commands, []string{conflict.TakeoverCommand})
 	for _, flag := range []string{"from", "plan", "until", "backup"} {
-		if strings.TrimSpace(c.String(flag)) == "" && (c.IsSet(flag) || flag == "from" || flag == "plan") {
+		needed := c.IsSet(flag) || flag == "plan" || flag == "from" && !o.OnlyUnfinished
+		if needed && strings.TrimSpace(c.String(flag)) == "" {
 			return nil, misused(c, flag, errors.New("needs a value"))
 		}
 	}
@@ -133,21 +146,22 @@ func undoOptions(c *cli.Context) (o *undo.Options, err error) {
 	if o.Partitions, err = tail.ParseNumbers(c.String("partition")); err != nil {
 		return nil, misused(c, "partition", err)
 	}
-	errs := [7]error{program.NoArguments(c)}
-	o.From, errs[1] = windowEnd(c, "from", program.Start, checkWindowStart)
+	errs := [6]error{program.NoArguments(c)}
+	if !o.OnlyUnfinished {
+		o.From, errs[1] = windowEnd(c, "from", program.Start, checkWindowStart)
+	}
 	o.Until, errs[2] = windowEnd(c, "until", program.Moment, tail.CheckUntil)
 	o.Databases, errs[3] = program.Databases(c)
 	o.Filter, errs[4] = program.Filter(c)
-	o.Commands, errs[5] = writeCommands(c)
-	o.Content.Fields, o.Content.Values, errs[6] = program.Content(c)
+	o.Content.Fields, o.Content.Values, errs[5] = program.Content(c)
 	o.Again = func(last int64) string { return undoAgain(c, last) }
 	return o, cmp.Or(errs[:]...)
 }
 
 // undoUntil returns the end of the window. Without --until, that is just after the last selected change, so that a
-// repeated command doesn't select later ones. It is "" if there is none.
+// repeated command doesn't select later ones. It is "" if there is none, and for an unfinished full sync.
 func undoUntil(c *cli.Context, last int64) string {
-	if until := c.String("until"); until != "" || last == 0 {
+	if until := c.String("until"); until != "" || last == 0 || !c.IsSet("from") {
 		return until
 	}
 	return undo.Instant(last + 1)
@@ -155,7 +169,10 @@ func undoUntil(c *cli.Context, last int64) string {
 
 // undoAgain returns the command that selects the same changes, without --plan.
 func undoAgain(c *cli.Context, last int64) string {
-	words := []string{"zankv-repair", "undo", "--from", c.String("from")}
+	words := []string{"zankv-repair", "undo"}
+	if c.IsSet("from") {
+		words = append(words, "--from", c.String("from"))
+	}
 	if until := undoUntil(c, last); until != "" {
 		words = append(words, "--until", until)
 	}

@@ -66,7 +66,7 @@ func showUndo(c *cli.Context, s *undo.Summary) error {
 	showKeys(out, "leave", s.FirstLeft, s.Total.Leave)
 	showKeys(out, "unsure", s.FirstUnsure, s.Total.Unsure)
 	until := cmp.Or(undoUntil(c, s.Seen.Last), "the end of the log")
-	fmt.Fprintf(out, "window: from %s until %s\n", c.String("from"), until)
+	fmt.Fprintf(out, "window: from %s until %s\n", cmp.Or(c.String("from"), "the start of the full sync"), until)
 	fmt.Fprintf(out, "not in the log: %s\n", strings.Join(notInLog(s), "; "))
 	fmt.Fprintf(out, "not looked at: %s\n", strings.Join(append(s.Skipped, notUndone), ", "))
 	fmt.Fprintf(out, "the plan repairs %s; to carry it out: %s\n",

@@ -53,13 +53,23 @@ func (s *saving) save(ctx context.Context) (string, error) {
 	if n := s.count(s.keeps); n > 0 {
 		text += fmt.Sprintf("; %s keeps its content of %s", s.b.ID, term.Count(n, "key"))
 	}
+	taken, err := readTakenBack(ctx, s.run)
+	if err != nil {
+		return "", err
+	}
+	if open := taken.question(s.count(func(e *forecast.Effect) bool { return e.Changes && !s.keeps(e) })); open != nil {
+		return text, cmp.Or(s.saveIfUnheld(ctx), open.err())
+	}
 	open := s.keyQuestions()
-	err := open.collect(s.askAboutLibraries(ctx))
+	err = open.collect(s.askAboutLibraries(ctx))
 	if len(open) > 0 || s.previewing {
 		open = append(open, s.foreseenQuestions()...)
 	}
 	if err = cmp.Or(err, open.err()); err == nil && !s.Switch.DryRun {
-		return text, s.prepare(ctx)
+		if err := s.prepare(ctx); err != nil {
+			return "", err
+		}
+		return text, taken.resume(ctx)
 	}
 	return text, cmp.Or(s.saveIfUnheld(ctx), err)
 }

@@ -75,6 +75,9 @@ func (p *Reader) splitLines(data []byte, atEOF bool) (advance int, line []byte, 
 		if quoted, ok := bytes.CutPrefix(line, []byte(againMark)); ok {
 			p.again, _ = strconv.Unquote(string(quoted))
 		}
+		if text, ok := bytes.CutPrefix(line, []byte(takeBackMark)); ok {
+			p.takeBack = string(text)
+		}
 	}
 	return advance, line, err
 }

@@ -24,8 +24,8 @@
 // the plans of package undo: SUM is the digest of the content that must be there, and MS is the expiry. A plan of
 // put lines may name no nodes of B.
 //
-// Two comments have a meaning. #again "COMMAND" makes the plan again. Before a note that shows a content, #CRC is
-// that note's checksum, so that nobody edits the note in place of the content.
+// Three comments have a meaning. #again "COMMAND" makes the plan again. #fullsync has a TakeBack as JSON. Before a note
+// that shows a content, #CRC is that note's checksum, so that nobody edits the note in place of the content.
 //
 // A line without db= is about the plan's namespace itself. Each line names its own database, so people
 // can move and delete lines. A release without databases in plans fails on that word before it writes
@@ -174,6 +174,7 @@ type Reader struct {
 	unterminated bool // the last line had no line feed
 	unfinished   bool
 	again        string
+	takeBack     string
 }
 
 // NewReader reads the first lines of a plan.

@@ -2,13 +2,17 @@ package report
 
 import (
 	"context"
+	"maps"
 	"math"
 	"slices"
 	"strings"
 	"time"
 
+	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/repair/links"
+	"github.com/zankv/zankv/cli/internal/repair/wayback"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/peer/profile"
 )
@@ -48,7 +52,7 @@ func (f *Failover) Report(ctx context.Context) (*Report, error) {
 	if report.paused, err = f.pausedBack(ctx, report); err != nil {
 		return nil, err
 	}
-	least := int64(math.MaxInt64)
+	least, syncs := int64(math.MaxInt64), map[string]client.FullSyncs{}
 	for _, ns := range f.Namespaces {
 		places, err := f.To.Places(ctx, ns)
 		if err != nil {
@@ -59,6 +63,13 @@ func (f *Failover) Report(ctx context.Context) (*Report, error) {
 			return nil, err
 		}
 		least = report.addOthers(ns, places, min(least, report.add(ns, cut.Hash, places)))
+		d := clusterclient.DatabaseOf(to, ns)
+		syncs[d.Home] = append(syncs[d.Home], client.FullSyncsIn(d, places)...)
+	}
+	for _, home := range slices.Sorted(maps.Keys(syncs)) {
+		if way := wayback.Of(report.toNodes, home, syncs[home]); way != nil {
+			report.WaysBack, report.Incomplete = append(report.WaysBack, way), true
+		}
 	}
 	report.Until = term.Time(least)
 	f.uncovered(report, to)

@@ -9,6 +9,7 @@ import (
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/repair/links"
+	"github.com/zankv/zankv/cli/internal/repair/wayback"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/peer/profile"
 	"github.com/zankv/zankv/cluster/store"
@@ -25,6 +26,8 @@ type Report struct {
 	Until string `json:"until"`
 	// Incomplete: a full sync was in progress.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// WaysBack has an entry for each namespace that an unfinished full sync has left inconsistent.
+	WaysBack []*wayback.Way `json:"ways_back,omitempty"`
 	// Unreplicated are the namespaces and databases of which nothing ever came from From.
 	Unreplicated []string `json:"unreplicated,omitempty"`
 	// Unknown has the numbers of the databases that To lacks, by namespace, if From couldn't be

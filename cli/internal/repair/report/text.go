@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/zankv/zankv/cdc/base/durable"
 	"github.com/zankv/zankv/cdc/base/shell"
@@ -48,6 +49,9 @@ func (report *Report) text() string {
 	_, _ = t.WriteTo(&b) // writing to memory can't fail
 	report.gaps(&b)
 	report.verdict(&b)
+	if text := report.WayBack(); text != "" {
+		b.WriteString("\n" + text)
+	}
 	fmt.Fprintf(&b, "\nThe partitions of %s were at these positions when it was opened to clients:\n\n", report.To)
 	t = term.NewTable("PARTITION OF "+report.To, "LAST EVENT", "APPLIED", "OPENED AT")
 	for _, o := range report.Own {
@@ -61,6 +65,18 @@ func (report *Report) text() string {
 	report.survivors(&b)
 	report.advice(&b)
 	return b.String()
+}
+
+// WayBack returns the lines about the namespaces that a full sync has left inconsistent, or "".
+func (report *Report) WayBack() (text string) {
+	for _, w := range report.WaysBack {
+		text += w.Text(time.Now())
+	}
+	if text != "" && len(report.Others) > 0 {
+		text += fmt.Sprintf("Links carry the earlier values to %s too. If that has newer data, fail over there "+
+			"instead.\n", strings.Join(report.Others, ", "))
+	}
+	return text
 }
 
 // part describes a checkpoint within an event, or a full sync.

@@ -118,6 +118,9 @@ func (f *failover) record(ctx context.Context) (string, error) {
 	if r.Incomplete {
 		f.warn("a full sync of %s was under way, so the data in %s is incomplete: see the report", r.From, r.To)
 	}
+	for line := range strings.Lines(r.WayBack()) {
+		f.say(Line{Step: f.current, State: Detail, Message: strings.TrimSuffix(line, "\n")})
+	}
 	if len(r.Unreplicated) > 0 {
 		f.warn("%s", r.NeverReached())
 	}

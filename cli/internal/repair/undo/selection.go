@@ -40,6 +40,7 @@ type selection struct {
 	content           tail.ContentFilter
 	commands          []string
 	seen              *Seen
+	guards            map[uint32]*syncGuard // by partition; empty unless full syncs are selected
 
 	// marked has the keys of the bad changes, and suspected those of the others that aren't good. Both have a few more.
 	marked, suspected pitr.Touched
@@ -56,6 +57,12 @@ type damage struct {
 
 func newSelection(o *Options, w *window, seen *Seen) (s *selection, err error) {
 	s = &selection{window: w, content: o.Content, commands: o.Commands, seen: seen, damage: map[uint32]*damage{}}
+	if slices.Contains(o.Commands, conflict.TakeoverCommand) {
+		s.guards = map[uint32]*syncGuard{}
+		for n := range w.spans {
+			s.guards[n] = &syncGuard{based: o.Backup != ""}
+		}
+	}
 	if s.filter, err = message.Compile(o.Filter, o.Live.Cluster()); err != nil {
 		return nil, failure.Misuse(err)
 	}
@@ -77,6 +84,11 @@ func (s *selection) concerns(partition uint32, key []byte) bool {
 
 // mark notes an event of the first reading.
 func (s *selection) mark(partition uint32, in *changefeed.Item, _ func(*event.Mutation) bool) error {
+	if g := s.guards[partition]; g != nil {
+		if err := g.check(s.spans[partition], in); err != nil {
+			return err
+		}
+	}
 	index := in.Stamp.Position.Index
 	for group, verdicts := range s.groups(partition, in, s.seen) {
 		joined := sync.OnceValue(func() bool {
@@ -153,6 +165,12 @@ func (s *selection) verdict(span *span, m *event.Mutation, in *changefeed.Item, 
 	switch fullSync := m.Command == conflict.TakeoverCommand; {
 	case m.Expires(): // that is no write: it follows from the expiry
 		return good
+	case span.sync != nil:
+		if !span.sync.has(m, in) || !s.filter.Match(m, in.Names) || !s.content.Match(m) {
+			return good
+		}
+		seen.note(m, written, true, true, false)
+		return bad
 	case fullSync && !slices.Contains(s.commands, m.Command):
 		if span.from.follows(at, written) || !span.has(at, span.from.time) {
 			return good

@@ -31,6 +31,8 @@ type Summary struct {
 	Unnamed uint64
 	// Skipped names the databases and partitions that weren't selected.
 	Skipped []string
+	// Torn names the partitions with an unfinished full sync that the plan doesn't take back.
+	Torn []string
 
 	tables map[tableID]*Table
 }

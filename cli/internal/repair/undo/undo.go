@@ -45,6 +45,8 @@ type Options struct {
 	Password string
 	// From and Until are the window. A list of places selects only the partitions that it names.
 	From, Until tail.DatabasePlaces
+	// OnlyUnfinished asks for the unfinished full syncs in place of a start.
+	OnlyUnfinished bool
 	// Databases, Partitions and Commands select all if they are nil.
 	Databases  []int
 	Partitions []uint32
@@ -75,7 +77,11 @@ func Run(ctx context.Context, o *Options) (*Summary, error) {
 		return nil, failure.New(failure.Exists, "remove it, or name another file", "%s exists", o.Plan)
 	}
 	summary := &Summary{tables: map[tableID]*Table{}}
-	pasts, err := openPasts(ctx, o, summary)
+	syncs, err := readUnfinished(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	pasts, err := openPasts(ctx, o, syncs, summary)
 	if err != nil {
 		return nil, err
 	}
@@ -98,11 +104,13 @@ func Run(ctx context.Context, o *Options) (*Summary, error) {
 	if err := out.Flush(); err != nil {
 		return nil, err
 	}
-	return summary, writePlan(o, work, summary.Seen.Last, io.NewSectionReader(lines, 0, math.MaxInt64))
+	syncs.conclude(o, summary)
+	marks := plan.AppendTakeBack(plan.AppendAgain(nil, o.Again(summary.Seen.Last)), &syncs.taken)
+	return summary, writePlan(o, work, marks, io.NewSectionReader(lines, 0, math.MaxInt64))
 }
 
-// writePlan puts the head before the lines. The end of an open window isn't known earlier.
-func writePlan(o *Options, work string, last int64, lines io.Reader) error {
+// writePlan puts the head and the marks before the lines. The end of an open window isn't known earlier.
+func writePlan(o *Options, work string, marks []byte, lines io.Reader) error {
 	file, err := private.Create(filepath.Join(work, "plan"))
 	if err != nil {
 		return err
@@ -110,7 +118,7 @@ func writePlan(o *Options, work string, last int64, lines io.Reader) error {
 	head := plan.Head{
 		Namespace: o.Live.Namespace, A: plan.Party{Cluster: o.Live.Cluster(), Nodes: o.Live.Peer.Addresses()},
 	}
-	text := plan.AppendAgain(plan.AppendHead(nil, head, planNotes...), o.Again(last))
+	text := append(plan.AppendHead(nil, head, planNotes...), marks...)
 	return durable.Replace(o.Plan, file, func(file *os.File) error {
 		_, err := io.Copy(file, io.MultiReader(bytes.NewReader(text), lines))
 		return err
@@ -118,7 +126,7 @@ func writePlan(o *Options, work string, last int64, lines io.Reader) error {
 }
 
 // openPasts returns the selected databases in order. It notes the partitions that aren't selected.
-func openPasts(ctx context.Context, o *Options, summary *Summary) (all []*past, err error) {
+func openPasts(ctx context.Context, o *Options, syncs *unfinished, summary *Summary) (all []*past, err error) {
 	databases, err := o.Live.Databases(ctx)
 	if err != nil {
 		return nil, err
@@ -141,7 +149,10 @@ func openPasts(ctx context.Context, o *Options, summary *Summary) (all []*past, 
 		if p.window, err = newWindow(o, number, top); err != nil {
 			return nil, err
 		}
-		if summary.noteSkipped(p.live.Namespace, p.window); len(p.window.spans) == 0 {
+		if summary.noteSkipped(p.live.Namespace, p.window); syncs.selected {
+			syncs.narrow(p.live.Namespace, p.window)
+		}
+		if len(p.window.spans) == 0 {
 			continue
 		}
 		if backups != nil {

@@ -22,7 +22,10 @@ type window struct {
 }
 
 // span is a window in one partition. It includes both positions, and the first time.
-type span struct{ from, until bound }
+type span struct {
+	from, until bound
+	sync        *syncSpan // nil unless the span is that of unfinished full syncs
+}
 
 // bound is a time, a position, or neither for an open end.
 type bound struct {
@@ -65,7 +68,7 @@ func newWindow(o *Options, database int, top *replaypb.TopologyResponse) (*windo
 		case last.time != 0 && last.time <= first.time, last.among != 0 && last.position.Index < first.position.Index:
 			return nil, failure.Misuse(errors.New("--until must be later than --from, as in --from 45m --until 30m"))
 		default:
-			w.spans[n] = span{first, last}
+			w.spans[n] = span{from: first, until: last}
 		}
 	}
 	return w, nil
