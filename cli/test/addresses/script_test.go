@@ -44,6 +44,7 @@ var script = []row{
 	{"zankv-repair diff --a $A --b $B --content", "0", ``},
 	{"zankv-repair close --nodes $B", "0", ``},
 	{"zankv-repair restored --nodes $B", "0", ``},
+	{"zankv-repair fullsync --nodes $B", "0", ``},
 	{"locate $DRIVERS", "0", `true`},
 	{"locate $A", "0", `true`},
 

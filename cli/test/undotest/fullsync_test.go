@@ -306,11 +306,13 @@ func TestPartOfTheWayBack(t *testing.T) {
 		p.undo(0, "--command fullsync --key *:json")
 		p.apply(6, "its finding stays")
 		p.undo(0, "--command fullsync")
-		p.edit(regexp.MustCompile(`(?m)^put .*`).FindString(p.file("undo.txt")), "")
+		for _, line := range regexp.MustCompile(`(?m)^put "s..:(hash|set|zset)".*`).FindAllString(p.file("undo.txt"), -1) {
+			p.edit(line, "")
+		}
 		p.apply(6, "its finding stays")
 		p.wantFinding(true)
 		p.undo(0, "--command fullsync --from earliest")
-		p.apply(0, "1 key written")
+		p.apply(0)
 		p.wantContent(p.b, before)
 		p.run(0, "zankv-repair fullsync", "was halted")
 		if out := p.run(0, "zankv-repair fullsync --resume --no-confirm"); strings.Contains(out, "was halted") {

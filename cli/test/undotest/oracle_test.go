@@ -94,7 +94,12 @@ func (s *site) playPairs(f family, damage []string) {
 	s.undo(code, "--from "+from+" --until "+until, "later writes that changed nothing")
 	s.apply(0)
 	got, left := s.contents(0, keys), s.leftKeys()
+	repaired := found(`(?m)^put "(.*?)"`, s.file("undo.txt"))
 	for i, key := range keys {
+		counts := strings.HasPrefix(later[i/2], "hincrby") || strings.HasPrefix(later[i/2], "zincrby")
+		if len(damage) == 1 && counts && left[key] && !repaired[key] {
+			s.Errorf("%s; %s: the plan leaves all of %s", bad[i/2], later[i/2], key)
+		}
 		if got[i] != want[i] && !left[key] && logged[key] {
 			s.Errorf("%s; %s: %s is %.60q, want %.60q", bad[i/2], later[i/2], key, got[i], want[i])
 		}

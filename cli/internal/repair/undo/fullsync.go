@@ -67,7 +67,7 @@ func (u *unfinished) narrow(namespace string, w *window) {
 // conclude is called when the summary has counted all keys.
 func (u *unfinished) conclude(o *Options, summary *Summary) {
 	filtered := !o.Filter.IsZero() || !o.Content.IsZero()
-	u.taken.Complete, u.taken.Puts = !filtered && summary.Total.Leave == 0, summary.Repairs
+	u.taken.Complete, u.taken.Puts = !filtered && summary.Total.Leave == 0, summary.puts
 	for _, s := range u.left.Where(client.FullSync.Torn) {
 		summary.Torn = append(summary.Torn, s.Name())
 	}
@@ -91,32 +91,33 @@ func (s *syncSpan) has(m *event.Mutation, in *changefeed.Item) bool {
 
 // syncGuard refuses a window in which the changes of a partition's full syncs can't be taken back.
 type syncGuard struct {
-	syncing pitr.Syncing
+	inside, outside pitr.Syncing // of the window
 	// based means that a backup or an earlier event shows the partition before the next event.
-	based  bool
-	inside bool // the window has the last copied key
+	based bool
 }
 
 // check looks at the next event.
 func (g *syncGuard) check(s span, in *changefeed.Item) error {
 	at, time := in.Stamp.Position, in.Event.Time
+	here, other := &g.inside, &g.outside
+	if !s.has(at, time) {
+		here, other = other, here
+	}
 	for i := range in.Event.Mutations {
 		switch m := &in.Event.Mutations[i]; {
 		case s.sync != nil && s.sync.has(m, in) && !s.sync.asked.has(at, time):
 			return cutsSync(in, "leave out --from and --until")
 		case s.sync != nil || m.Command != conflict.TakeoverCommand:
-		case g.syncing.Continues(m, in.Names) && g.inside != s.has(at, time):
+		case other.Continues(m, in.Names):
 			return cutsSync(in, "widen it")
 		case s.has(at, time) && (!g.based || in.Stamp.Prev.IsZero()):
 			return failure.New(failure.Refused, "begin the window after that sync", "nothing is known of partition "+
 				"%d from before the full sync at %s (%s), so taking that back could delete every key",
 				in.Stamp.Partition, at, Instant(time))
-		default:
-			g.inside = s.has(at, time)
 		}
 	}
 	g.based = true
-	g.syncing.Add(in)
+	here.Add(in)
 	return nil
 }
 

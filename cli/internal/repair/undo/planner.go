@@ -161,7 +161,9 @@ func fateOf(present, future *content, left string) fate {
 func (p *planner) appendLines(dst []byte, t *timeline, lines []*plan.Entry) []byte {
 	for _, e := range lines {
 		e.Key, e.Database = t.key, p.database
-		dst = plan.Append(dst, e)
+		if dst = plan.Append(dst, e); e.Choice == plan.Put {
+			p.summary.puts++
+		}
 	}
 	return dst
 }

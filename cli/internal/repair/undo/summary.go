@@ -24,6 +24,7 @@ type Summary struct {
 	Total Counts
 	// Repairs counts the keys with put lines. Some may be unsure, or partly left.
 	Repairs uint64
+	puts    uint64 // the lines
 	// FirstLeft and FirstUnsure have the first such keys. The plan has all.
 	FirstLeft, FirstUnsure []Left
 	Seen                   Seen
