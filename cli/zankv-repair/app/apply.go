@@ -73,7 +73,7 @@ func runApply(c *cli.Context) error {
 	}
 	a := &applying{c: c, path: c.Args().First()}
 	defer a.close()
-	counts, further, err := a.countPlan()
+	counts, further, err := a.countPlan(c.App.ErrWriter)
 	if err == nil {
 		err = a.open(counts[plan.TakeA]+counts[plan.TakeB] == 0)
 	}
@@ -233,8 +233,8 @@ func (a *applying) printLacking() error {
 
 // countPlan reads a whole plan, so that a mistake in it is found before anything is written. It also
 // returns the further databases in which keys are to be written.
-func (a *applying) countPlan() (counts map[plan.Choice]uint64, further []int, err error) {
-	path, warnings := a.path, a.c.App.ErrWriter
+func (a *applying) countPlan(warnings io.Writer) (counts map[plan.Choice]uint64, further []int, err error) {
+	path := a.path
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, nil, failure.New(failure.NotFound, "", "%w", err)

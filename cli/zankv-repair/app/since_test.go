@@ -64,7 +64,7 @@ func TestSinceMissesNothing(t *testing.T) {
 
 		plan := filepath.Join(t.TempDir(), "plan")
 		differs(t, "--table t --plan "+plan+between, `"t:old"`)
-		if counts, _, err := countPlan(plan, io.Discard); err != nil || len(counts) != 1 {
+		if counts, _, err := (&applying{path: plan}).countPlan(io.Discard); err != nil || len(counts) != 1 {
 			t.Errorf("the plan of one table: %v, %v", counts, err)
 		}
 	})

@@ -43,7 +43,7 @@ func TestLostEventsAtTheEnd(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, _, err = follow(t.Context(), r, []*backupfmt.Cut{{Position: stamp.Position, Chain: stamp.Chain}})
+		_, _, err = new(survey).follow(t.Context(), r, []*backupfmt.Cut{{Position: stamp.Position, Chain: stamp.Chain}})
 		if err == nil || !strings.Contains(err.Error(), "lacks") {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -1,0 +1,147 @@
+package drills
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// The bank's keys are in one partition. The journal is a list that sorts between the two halves of the accounts, and
+// needs several chunks.
+const (
+	accounts, cents = 20, 100
+	journal         = "bank:{b}:10-journal"
+	pages, pageSize = 100, 40_000
+)
+
+func account(n int) string { return fmt.Sprintf("bank:{b}:%02d", n) }
+
+func (d *drill) openBank() {
+	noise, page := rand.NewChaCha8([32]byte{}), make([]byte, pageSize)
+	for range pages {
+		_, _ = noise.Read(page)
+		d.must(d.primary.clients[0].RPush(d.ctx, journal, page).Err())
+	}
+	for n := range accounts {
+		d.must(d.primary.clients[0].HSet(d.ctx, account(n), "cents", cents).Err())
+	}
+}
+
+// transfer moves money from the first half of the accounts to the second.
+func (d *drill) transfer() {
+	for n := range accounts / 2 {
+		amount := 1 + d.rng.Int64N(9)
+		sure(d.primary.clients[0].TxPipelined(d.ctx, func(p redis.Pipeliner) error {
+			p.HIncrBy(d.ctx, account(n), "cents", -amount)
+			p.HIncrBy(d.ctx, account(accounts-1-n), "cents", amount)
+			return p.LSet(d.ctx, journal, 0, amount).Err()
+		}))(d)
+	}
+}
+
+// audit returns an error if a cluster has a part of a transfer, or of the journal.
+func (d *drill) audit(c *cluster) error {
+	sum := 0
+	for n := range accounts {
+		sum += sure(c.clients[0].HGet(d.ctx, account(n), "cents").Int())(d)
+	}
+	if n := sure(c.clients[0].LLen(d.ctx, journal).Result())(d); sum != accounts*cents || n != pages {
+		return fmt.Errorf("%s has %d cents and %d pages, want %d and %d", c, sum, n, accounts*cents, pages)
+	}
+	return nil
+}
+
+// rationed is a connection of a syncer that can read only so many bytes in all.
+type rationed struct {
+	net.Conn
+	left *atomic.Int64
+	end  <-chan struct{}
+}
+
+func (c rationed) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if n > 1000 && c.left.Add(int64(-n)) < 0 { // the target's short answers go on
+		<-c.end
+		return 0, syscall.ENETDOWN
+	}
+	return n, err
+}
+
+// tearStandby lets the primary die while a full sync copies the journal.
+func (d *drill) tearStandby() {
+	d.stopSending()
+	d.transfer()
+	d.pad(d.primary)
+	d.dropLog(d.primary)
+	host, left, end := d.primary.Host.Neighbour(), &atomic.Int64{}, make(chan struct{})
+	left.Store(pages * pageSize * 3 / 4)
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := host.Dial(ctx, address)
+		if err != nil {
+			return nil, err
+		}
+		return rationed{conn, left, end}, nil
+	}
+	syncer := d.spawnOn(dial, d.story.of("syncer"), d.syncCommands(d.primary, d.standby)[0])
+	defer syncer.end()
+	defer close(end)
+	d.await(2*time.Minute, func() error {
+		if d.audit(d.standby) == nil {
+			return errors.New("no sync tears the standby")
+		}
+		return nil
+	})
+	d.stop(d.primary)
+}
+
+// dieInFullSync checks rule 15. It ends with two equal clusters.
+func (d *drill) dieInFullSync() {
+	d.openBank()
+	d.catchUp()
+	backups := d.TempDir()
+	d.run("backup --qps 0 --nodes " + d.standby.GRPC + " --data-dir " + backups)
+	d.tearStandby()
+	pass(5 * time.Second)
+	d.unlink(d.standby)
+	d.primary, d.standby, d.report = d.standby, d.primary, nil
+	d.model.failOver()
+	way := regexp.MustCompile(`zankv-repair (undo|apply) .*`).FindAllString(d.run(d.command("failover"), 7).String(), -1)
+	if len(way) != 2 || d.audit(d.primary) == nil {
+		d.Fatalf("want a torn cluster and two commands, got %q", way)
+	}
+	if d.manualOnly {
+		way = []string{d.command("--command fullsync"), d.command("apply fullsync.plan")}
+	}
+	d.run("backup --again --nodes "+d.primary.GRPC+" --data-dir "+backups, 3)
+	d.run(strings.Replace(way[0], "BACKUP-DIR", backups, 1))
+	d.run(way[1])
+	d.run("zankv-repair fullsync --nodes " + d.primary.GRPC)
+	d.must(errors.Join(d.audit(d.primary), d.differences(d.primary)))
+
+	d.transfer()
+	d.start(d.standby)
+	d.failbackWith("--export-only")
+	d.unsent = nil
+	d.must(errors.Join(d.audit(d.primary), d.audit(d.standby)))
+	d.do("delprefix bank:")
+}
+
+func TestDeathInAFullSync(t *testing.T) {
+	play(t, 1, setup{partitions: [2]int{2, 3}, delay: farAway}, func(d *drill) {
+		d.work(40)
+		for range 2 { // the second standby has dropped its log
+			d.dieInFullSync()
+			d.verify()
+		}
+	})
+}
