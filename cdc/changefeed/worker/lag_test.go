@@ -20,3 +20,15 @@ func TestLagEndsAtTheLastEvent(t *testing.T) {
 		}
 	}
 }
+
+// The quiet time before an event is no part of its lag.
+func TestLagAfterQuietTime(t *testing.T) {
+	var tr track
+	first, second := event.Position{Term: 2, Index: 7}, event.Position{Term: 2, Index: 8}
+	tr.addEvent(first, 1e9)
+	tr.lag(first)
+	tr.addEvent(second, 60e9)
+	if l := tr.lag(first); !l.pending || l.since != 60e9 {
+		t.Errorf("the lag is %+v", l)
+	}
+}

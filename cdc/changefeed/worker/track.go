@@ -139,6 +139,7 @@ func (t *track) lag(durable event.Position) lag {
 	t.samples.drop(durable)
 	l := lag{position: durable, since: t.seenTime, settled: t.flowing && durable.Compare(t.given) >= 0}
 	if durable.Compare(t.event) >= 0 {
+		t.samples.n = 0 // otherwise the next event would seem as old as the last one
 		if t.seen.Compare(durable) > 0 {
 			l.position = t.seen
 		}
