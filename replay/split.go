@@ -113,11 +113,27 @@ func (s *splitter) own(names event.Names) {
 	}
 }
 
-// destination returns the lane of a mutation. The target already has its own changes, and it expires keys
-// by itself, so those mutations go nowhere.
+// Sends reports whether a link to the cluster peer sends anything of an event.
+func Sends(ev *event.Event, names event.Names, peer string) bool {
+	s := splitter{peer: peer}
+	s.own(names)
+	for i := range ev.Mutations {
+		if !s.drops(&ev.Mutations[i]) {
+			return true
+		}
+	}
+	return false
+}
+
+// drops reports whether a mutation goes nowhere. The target already has its own changes, and expires keys by itself.
+func (s *splitter) drops(m *event.Mutation) bool {
+	return m.Expires() || m.Origin != nil && s.self != 0 && m.Origin.Cluster == s.self
+}
+
+// destination returns the lane of a mutation.
 func (s *splitter) destination(m *event.Mutation) uint32 {
 	switch {
-	case m.Expires() || m.Origin != nil && s.self != 0 && m.Origin.Cluster == s.self:
+	case s.drops(m):
 		return nowhere
 	case m.Op == event.OpRange:
 		return everywhere

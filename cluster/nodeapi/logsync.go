@@ -17,6 +17,8 @@ type LogSync struct {
 	// sync-<namespace>-to-<cluster>.
 	Consumers []json.RawMessage `json:"log_consumers"`
 	Sent      []LogSent         `json:"log_sent"`
+	// Learners counts the learners of syncer nodes in each namespace, whether these nodes run or not.
+	Learners map[string]int `json:"syncer_learners"`
 }
 
 // LogPosition is a position in a partition's log, in ZanKV's format. Name is the partition in this

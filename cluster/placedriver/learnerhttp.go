@@ -77,7 +77,7 @@ func (l *leader) switchLearners(_ *http.Request, stopped bool) (any, error) {
 }
 
 // removeLearner answers DELETE /namespace/rmlearner?namespace=NS&partition=N&nid=ID. The partition
-// ** stands for all of the namespace.
+// ** stands for all of the namespace and its databases.
 func (l *leader) removeLearner(r *http.Request) (any, error) {
 	v, err := l.known()
 	if err != nil {
@@ -87,13 +87,18 @@ func (l *leader) removeLearner(r *http.Request) (any, error) {
 	if ns == nil {
 		return nil, refuse(http.StatusNotFound, "there is no namespace %.40q", r.FormValue("namespace"))
 	}
-	first, last := 0, len(ns.Partitions)-1
+	chosen, last := slices.Clone(ns.Partitions), len(ns.Partitions)-1
+	for _, db := range v.Family(ns.Name) {
+		if db.Name != ns.Name && ns.Database == 0 {
+			chosen = append(chosen, db.Partitions...)
+		}
+	}
 	if text := r.FormValue("partition"); text != "**" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 0 || n > last {
 			return nil, refuse(http.StatusBadRequest, "parameter partition: got %.40q, want 0 to %d, or ** for all", text, last)
 		}
-		first, last = n, n
+		chosen = ns.Partitions[n : n+1]
 	}
 	node, err := nodeParam(v, r, "nid")
 	if err != nil {
@@ -106,11 +111,11 @@ func (l *leader) removeLearner(r *http.Request) (any, error) {
 		return nil, refuse(http.StatusConflict, "node %d runs, and would get its learners back: stop it first, or all with POST /learner/stop", node.ID)
 	}
 	now, removed := time.Now().UnixNano(), 0
-	for i := first; i <= last; i++ {
-		if !slices.Contains(ns.Partitions[i].Placement.Learners[l.opts.LearnerRole], node.ID) {
+	for i := range chosen {
+		if !slices.Contains(chosen[i].Placement.Learners[l.opts.LearnerRole], node.ID) {
 			continue
 		}
-		_, err := l.office.UpdatePlacement(r.Context(), ns.Partitions[i].Placement.Partition, func(p *meta.Placement) error {
+		_, err := l.office.UpdatePlacement(r.Context(), chosen[i].Placement.Partition, func(p *meta.Placement) error {
 			stopLearners(p, l.opts.LearnerRole, []meta.NodeID{node.ID}, now)
 			return nil
 		})

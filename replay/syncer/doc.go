@@ -25,4 +25,6 @@
 //  3. If an operator removes a changefeed while a process runs, that process doesn't define it
 //     again. A paused changefeed stays paused.
 //  4. A cluster can't be its own target.
+//  5. The link in the other direction is ended only if it has nothing left to send.
+//  6. /logsync/stats shows a lag of 0 only if the sink has all that the source had when the request came.
 package syncer

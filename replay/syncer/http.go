@@ -94,11 +94,11 @@ type target struct {
 }
 
 // LogSync returns the response of /logsync/stats. It lists partitions only if cluster is the
-// source's id or empty.
+// source's id or empty. It asks the source, so it may take worker.VerifyWithin.
 func (s *Syncer) LogSync(cluster string) map[string]any {
 	sent, received := []synced{}, []nodeapi.LogPosition{}
 	if cluster == "" || cluster == s.sourceID {
-		for _, p := range s.Partitions() {
+		for _, p := range s.verified() {
 			sent = append(sent, syncedOf(&p))
 			if p.Target != nil {
 				received = append(received, place(&p, p.Target.Reached, p.Target.Time))

@@ -47,6 +47,7 @@ type Options struct {
 	// Target that was looked up, and so may differ from start to start.
 	AnyTarget bool
 	// Feed reads the source instead of a connection to the nodes in Source. Its owner closes it.
+	// It makes this the syncer of a node, which ends a link in the other direction that was given up.
 	Feed changefeed.Source
 	// NormalInit compares the clusters at the start. Where they are equal, the target continues
 	// from the source's present positions, without a full sync. Run only one such process at a

@@ -19,6 +19,7 @@ import (
 	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cluster/meta/remote"
+	"github.com/zankv/zankv/cluster/peer/equal"
 	"github.com/zankv/zankv/replay"
 )
 
@@ -28,6 +29,8 @@ type Syncer struct {
 	log                *slog.Logger
 	began              time.Time
 	sourceID, targetID string // cluster ids; a producer's target is "kafka:TOPIC"
+	// calls has the credentials and the network of Open's context, for the calls that figures need.
+	calls context.Context
 	// atStart is the source's first topology.
 	atStart *replaypb.TopologyResponse
 	// besideTarget says that the target answered much sooner than the source at the start.
@@ -37,6 +40,7 @@ type Syncer struct {
 	admin    *admin.Client
 	source   *replay.Client
 	target   *replay.Client
+	leaders  *equal.Cluster     // of the source; nil in a consumer
 	feed     *worker.FeedSource // nil if the options have a Feed
 	budget   *changefeed.Budget
 	manager  *worker.Manager
@@ -68,6 +72,7 @@ func Open(ctx context.Context, o Options) (_ *Syncer, err error) {
 		return nil, err
 	}
 	s := &Syncer{o: o, log: o.Logger, began: time.Now(), budget: changefeed.NewBudget(o.MemoryBytes)}
+	s.calls = context.WithoutCancel(ctx)
 	s.sinks.init()
 	s.mu.known = map[string]bool{}
 	defer func() {
@@ -82,6 +87,9 @@ func Open(ctx context.Context, o Options) (_ *Syncer, err error) {
 		open = s.openConsumer
 	}
 	from, sinks, err := open(ctx)
+	if err == nil && s.source != nil {
+		s.leaders, err = equal.DialWith(o.SourceDial, o.Source, o.Dial...)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -206,9 +214,16 @@ func (s *Syncer) Run(ctx context.Context) error {
 	return err
 }
 
-func (s *Syncer) run(ctx context.Context) error {
+func (s *Syncer) run(ctx context.Context) (err error) {
+	var back *opposite
+	if inNode := s.o.Feed != nil && s.end == nil; inNode || s.o.NormalInit {
+		if back, err = openOpposite(s); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, back.close()) }()
+	}
 	if s.o.NormalInit {
-		if err := s.normalInit(ctx); err != nil {
+		if err := s.normalInit(ctx, back); err != nil {
 			return err
 		}
 	}
@@ -219,6 +234,9 @@ func (s *Syncer) run(ctx context.Context) error {
 	group.Go(func() error { (&profiles{s: s}).run(ctx); return nil })
 	if s.end != nil {
 		group.Go(func() error { s.end.Run(ctx); return nil })
+	}
+	if back != nil {
+		group.Go(func() error { back.run(ctx); return nil })
 	}
 	return group.Wait()
 }
@@ -231,6 +249,9 @@ func (s *Syncer) Close() error {
 	}
 	if s.feed != nil {
 		errs = append(errs, s.feed.Close())
+	}
+	if s.leaders != nil {
+		errs = append(errs, s.leaders.Close())
 	}
 	if s.registry != nil {
 		errs = append(errs, s.registry.Close())

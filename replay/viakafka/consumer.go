@@ -48,12 +48,13 @@ type Consumer struct {
 	log    *slog.Logger
 	topics *topics
 	target *client.Client
-	// reading belongs to OpenConsumer and then to Run. catalog is its last copy.
-	reading  catalog
-	catalog  atomic.Pointer[catalog]
-	troubles troubles
-	hashes   sync.Map // namespace → its partition hash, as its log has it
-	backlogs sync.Map // namespace → *backlog
+	// reading belongs to OpenConsumer and then to whoever fills refreshing. catalog is its last copy.
+	refreshing chan struct{}
+	reading    catalog
+	catalog    atomic.Pointer[catalog]
+	troubles   troubles
+	hashes     sync.Map // namespace → its partition hash, as its log has it
+	backlogs   sync.Map // namespace → *backlog
 	// acked is signalled when mu.acks gets an entry.
 	acked chan struct{}
 
@@ -77,7 +78,7 @@ func OpenConsumer(ctx context.Context, o ConsumerOptions) (*Consumer, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Consumer{o: o, log: o.Logger, topics: t, acked: make(chan struct{}, 1)}
+	c := &Consumer{o: o, log: o.Logger, topics: t, acked: make(chan struct{}, 1), refreshing: make(chan struct{}, 1)}
 	c.mu.parts, c.mu.acks = map[partitionKey]*part{}, map[ackKey]ack{}
 	c.target = dial(o.Nodes, o.Dial, o.Logger)
 	if err = t.check(ctx, nil, nil); err == nil {
@@ -92,7 +93,7 @@ func OpenConsumer(ctx context.Context, o ConsumerOptions) (*Consumer, error) {
 func (c *Consumer) awaitCatalog(ctx context.Context) error {
 	pause := wait.Backoff{First: 20 * time.Millisecond, Longest: lookEvery}
 	for told := false; ; told = true {
-		err := c.readCatalog(ctx, nil)
+		err := c.Refresh(ctx)
 		if err == nil && c.reading.listed != 0 {
 			return nil
 		}
@@ -116,7 +117,16 @@ func noCatalog(topic string) error {
 	}
 }
 
-func (c *Consumer) readCatalog(ctx context.Context, _ func()) error {
+func (c *Consumer) readCatalog(ctx context.Context, _ func()) error { return c.Refresh(ctx) }
+
+// Refresh reads the catalog up to its present end. Any goroutine may call it.
+func (c *Consumer) Refresh(ctx context.Context) error {
+	select {
+	case c.refreshing <- struct{}{}:
+		defer func() { <-c.refreshing }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	s, err := c.topics.shelf(ctx, address{kind: kindCatalog}, 0, 1)
 	if err == nil {
 		err = c.reading.read(ctx, s)

@@ -239,6 +239,23 @@ func (c *Consumer) Head(ctx context.Context, namespace string, partition uint32)
 	return head, nil
 }
 
+// LastEvent returns the position of the topic's last event of a partition. It fails if the producer is silent,
+// because the source may have later ones.
+func (c *Consumer) LastEvent(ctx context.Context, namespace string, n uint32) (event.Position, event.History, error) {
+	p := c.part(namespace, n)
+	tail, err := p.end(ctx)
+	if err != nil {
+		return event.Position{}, 0, err
+	}
+	if tail == nil {
+		return event.Position{}, 0, p.empty()
+	}
+	if err := p.silence(); err != nil {
+		return event.Position{}, 0, err
+	}
+	return tail.last, tail.history, nil
+}
+
 func (p *part) setStreamed(at event.Position) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -13,6 +13,7 @@ import (
 	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/problem"
 	"github.com/zankv/zankv/cdc/client/replaypb"
+	"github.com/zankv/zankv/cdc/event"
 )
 
 const (
@@ -113,16 +114,27 @@ func (c *Cluster) Places(ctx context.Context, namespace string) ([]*replaypb.Pla
 		return nil, err
 	}
 	all := make([]*replaypb.PlacesResponse, len(top.Partitions))
-	err = each(ctx, len(all), func(ctx context.Context, i int) error {
-		return c.atLeader(ctx, namespace, uint32(i), callWithin, func(ctx context.Context, at client.Node) error {
-			req := &replaypb.PlacesRequest{Namespace: namespace, Partition: uint32(i)}
-			got, err := replaypb.NewReplayClient(at.Conn).Places(ctx, req)
-			if err == nil && !got.Leading {
-				err = &problem.Error{Kind: problem.Elsewhere, What: at.Address + " doesn't lead it"}
-			}
-			all[i] = got
-			return err
-		})
+	err = each(ctx, len(all), func(ctx context.Context, i int) (err error) {
+		all[i], err = c.placesOf(ctx, namespace, uint32(i))
+		return err
 	})
 	return all, err
+}
+
+func (c *Cluster) placesOf(ctx context.Context, namespace string, n uint32) (got *replaypb.PlacesResponse, err error) {
+	err = c.atLeader(ctx, namespace, n, callWithin, func(ctx context.Context, at client.Node) (err error) {
+		req := &replaypb.PlacesRequest{Namespace: namespace, Partition: n}
+		if got, err = replaypb.NewReplayClient(at.Conn).Places(ctx, req); err == nil && !got.Leading {
+			err = &problem.Error{Kind: problem.Elsewhere, What: at.Address + " doesn't lead it"}
+		}
+		return err
+	})
+	return got, err
+}
+
+// LastEvent asks a partition's leader for its last event. A follower may not have applied an acknowledged write.
+func (c *Cluster) LastEvent(ctx context.Context, namespace string, n uint32) (event.Position, event.History, error) {
+	p, err := c.placesOf(ctx, namespace, n)
+	last := p.GetLastEvent()
+	return event.Position{Term: last.GetTerm(), Index: last.GetIndex()}, event.History(p.GetHistory()), err
 }

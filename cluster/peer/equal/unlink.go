@@ -2,9 +2,11 @@ package equal
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
+	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
 // Unlink undoes Adopt: the target forgets the source's positions, and the source stops waiting for the target. A link
@@ -43,4 +45,25 @@ func Unlink(ctx context.Context, source, target *Cluster, namespace string) erro
 			return err
 		})
 	})
+}
+
+// SyncerLearners returns the number of learners that syncer nodes have in a namespace, whether they run or not.
+func (c *Cluster) SyncerLearners(ctx context.Context, namespace string) (int, error) {
+	top, err := c.Topology(ctx, namespace)
+	if err != nil {
+		return 0, err
+	}
+	nodes := client.Serving(top)
+	if len(nodes) == 0 {
+		return 0, fmt.Errorf("equal: no node of %s is alive", top.Cluster)
+	}
+	var got nodeapi.LogSync
+	if err := c.get(ctx, nodes[0].Http, "/logsync/stats", &got); err != nil {
+		return 0, err
+	}
+	learners, told := got.Learners[namespace]
+	if !told {
+		return 0, fmt.Errorf("equal: the release of %s doesn't tell whether it has syncer nodes", top.Cluster)
+	}
+	return learners, nil
 }

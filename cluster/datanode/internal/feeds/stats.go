@@ -1,6 +1,7 @@
 package feeds
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"strings"
@@ -162,12 +163,20 @@ func (sv *Service) Stats(mayRead func(namespace string) bool) any {
 }
 
 // LogSent returns the partitions that this node sends to other clusters.
-func (sv *Service) LogSent(mayRead func(namespace string) bool) []nodeapi.LogSent {
-	all := []nodeapi.LogSent{}
+func (sv *Service) LogSent(ctx context.Context, mayRead func(namespace string) bool, last worker.LastEvent,
+) []nodeapi.LogSent {
+	var links []*worker.Running
 	for _, r := range sv.runningFor(mayRead) {
-		if !sv.toCluster(r.Feed) {
-			continue
+		if sv.toCluster(r.Feed) {
+			links = append(links, &r)
 		}
+	}
+	// The leaders are near, and the console doesn't wait long for this answer.
+	ctx, cancel := context.WithTimeout(ctx, worker.VerifyWithin/3)
+	defer cancel()
+	worker.VerifyLags(ctx, links, last)
+	all := []nodeapi.LogSent{}
+	for _, r := range links {
 		g, f := &r.Progress, &r.Progress.Figures
 		all = append(all, nodeapi.LogSent{
 			LogPosition: nodeapi.LogPosition{

@@ -9,6 +9,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/redact"
 	"github.com/zankv/zankv/cdc/changefeed/metrics"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
+	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/writestats"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/partition"
@@ -25,10 +26,16 @@ func (c *Clusters) logSync(w http.ResponseWriter, req *http.Request) {
 	mayRead := c.o.Auth.Readable(req)
 	m := c.Server.Metrics()
 	sizes := m.Sizes.Counts()
+	here, err := c.dialSelf()
+	if err != nil {
+		nodeapi.Refuse(w, http.StatusServiceUnavailable, err)
+		return
+	}
+	defer here.Close()
 	answer := nodeapi.LogSync{
 		Net: writestats.Stats{Sizes: sizes, Latencies: m.Net.Counts()}, All: writestats.Stats{Sizes: sizes, Latencies: m.All.Counts()},
 		Synced: []nodeapi.LogSynced{}, Peers: []nodeapi.LogPeer{}, Consumers: []json.RawMessage{},
-		Sent: c.o.Feeds.LogSent(mayRead),
+		Sent: c.o.Feeds.LogSent(req.Context(), mayRead, here.LastEvent), Learners: syncerLearners(c.o.Meta.View()),
 	}
 	active := c.activities()
 	for ns, r := range c.o.Table.All {
@@ -43,6 +50,16 @@ func (c *Clusters) logSync(w http.ResponseWriter, req *http.Request) {
 		}
 	}
 	nodeapi.Reply(w, answer)
+}
+
+func syncerLearners(v *meta.View) map[string]int {
+	all := map[string]int{}
+	for name, ns := range v.Namespaces {
+		for i := range ns.Partitions {
+			all[name] += len(ns.Partitions[i].Placement.Learners[meta.RoleLogSyncer])
+		}
+	}
+	return all
 }
 
 // activityKey identifies a sender in a partition here.
