@@ -14,6 +14,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/store"
@@ -205,6 +206,7 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 		return nil, err
 	}
 	t.Meter.Trying.Store(nil)
+	t.Meter.Reset.Store(new("make the target forget the source: " + client.ForgetCommand(topo, t.Cluster, s.namespace)))
 	t.Meter.Room.Store(cmp.Or(w.room, anyRoom))
 	if w.resume.InSnapshot {
 		s.log.Info("replay: a full sync follows", "sender", w.id.String(), "target", w.peer, "why", w.why)

@@ -37,6 +37,8 @@ type Meter struct {
 	// Doubt is an *Error that says why the sink is unsuitable for the changefeed, although it
 	// accepts everything; nil if it is suitable.
 	Doubt atomic.Pointer[Error]
+	// Reset tells an operator how a link's sink forgets its position, so that a full sync follows.
+	Reset atomic.Pointer[string]
 	// Uncompacted names a Kafka topic of state records whose retention removes records; nil if none is known.
 	Uncompacted atomic.Pointer[string]
 	// Room becomes Progress.Room. Each new pointer costs a save.

@@ -99,10 +99,6 @@ func (w *worker) sameHistory(ctx context.Context, before *changefeed.Progress) e
 	if errors.Is(err, errCompacted) {
 		return nil // reading finds out whether the log still has the position
 	}
-	if known, ok := errors.AsType[*changefeed.Error](err); ok && known.Code == changefeed.CodeHistory && known.Action == "" {
-		known.Action = "the source was restored, or its namespace recreated: make the target forget all partitions " +
-			"of the sender, so that a full sync follows; then resume"
-	}
 	return ended(ctx, err)
 }
 

@@ -2,8 +2,10 @@ package worker
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cdc/changefeed"
 )
 
@@ -66,6 +68,10 @@ func unowned(f *changefeed.Feed, p *changefeed.Progress, begun bool, now time.Ti
 	case f.Spec.Runner == changefeed.RunBySyncer:
 		action = "start zankv-cdc sync with this cluster as its source and the sink's as its target; if it runs, " +
 			"check its log"
+		if nodes, direct := strings.CutPrefix(f.Spec.SinkURI, "zankv://"); direct {
+			action = fmt.Sprintf("start its syncer nodes, or zankv-cdc sync --target %s --namespace %s; if a syncer "+
+				"runs, check its log", shell.Word(nodes[:strings.IndexAny(nodes+"/", "/?")]), f.Spec.Namespace)
+		}
 	case f.Spec.Runner != changefeed.RunByNodes && f.Spec.Runner != f.Spec.FittingRunner():
 		action = "remove the changefeed and create it again: a node of an earlier release has changed it and dropped the options that it doesn't know"
 	}

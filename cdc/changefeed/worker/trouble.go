@@ -1,10 +1,12 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"strings"
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/changefeed"
@@ -74,10 +76,29 @@ func troubleOf(id string, err *changefeed.Error) *changefeed.Trouble {
 	if t.Action == "" {
 		t.Action = actions[err.Code]
 	}
+	t.Action = strings.ReplaceAll(t.Action, " -c ID ", " -c "+id+" ")
 	if err.Final && t.Action == "" {
 		t.Action = fmt.Sprintf("zankv-cdc changefeed resume -c %s, when the cause is gone", id)
 	}
 	return t
+}
+
+// advised returns err with the action for a link whose log doesn't continue its sink. A checkpoint that is set by
+// hand wouldn't help, because the sink's own position decides. err may be nil.
+func (w *worker) advised(err *changefeed.Error) *changefeed.Error {
+	if err == nil || err.Action != "" || !w.spec.IsLink() ||
+		err.Code != changefeed.CodeHistory && err.Code != changefeed.CodeSinkDiverged {
+		return err
+	}
+	reset := "make the target forget the source"
+	if told := w.meter.Reset.Load(); told != nil {
+		reset = *told
+	}
+	advised := *err
+	advised.Action = fmt.Sprintf("if the source was restored, the link needs a full sync. Pause it: "+
+		"zankv-cdc changefeed pause -c %s; %s; resume it: zankv-cdc changefeed resume -c %[1]s",
+		cmp.Or(w.spec.Parent, w.spec.ID), reset)
+	return &advised
 }
 
 // asError returns err as a *changefeed.Error. An error without a known cause counts as a bug.

@@ -238,7 +238,7 @@ func (w *worker) failed(e *changefeed.Error) {
 	w.mu.Unlock()
 	if tries == 1 || tries == warnFailures || other {
 		w.log.Warn("a changefeed hit an error", "stage", string(e.Stage), "code", string(e.Code), "tries", tries,
-			"err", e, "action", troubleOf(w.spec.ID, e).Action)
+			"err", e, "action", troubleOf(w.spec.ID, w.advised(e)).Action)
 	}
 	w.wake()
 }
@@ -285,7 +285,7 @@ func (w *worker) saveFinal(err error) {
 	case errors.Is(err, errFinished):
 		p.State, p.Trouble = changefeed.Finished, nil
 	case cause != nil:
-		p.State, p.Trouble = changefeed.Failed, troubleOf(w.spec.ID, cause)
+		p.State, p.Trouble = changefeed.Failed, troubleOf(w.spec.ID, w.advised(cause))
 		p.Trouble.Since = time.Now().UnixNano()
 		w.log.Error("a changefeed's partition failed", "stage", string(cause.Stage), "code", string(cause.Code), "err", cause, "action", p.Trouble.Action)
 	case stopReason(w.reason.Load()) == stopPaused:

@@ -25,9 +25,9 @@ func indexFormatOf(resp *replaypb.ReadLibrariesResponse) IndexFormat {
 // Refusal returns the reason why the target refuses a definition. It wraps ErrNoIndexes.
 func (f IndexFormat) Refusal() error {
 	if f == 0 {
-		return fmt.Errorf("%w: they need database 0, nodes of this release, and placedriver ctl upgrade formats",
-			ErrNoIndexes)
+		return fmt.Errorf("%w: they need database 0, nodes of this release, "+
+			"and placedriver ctl upgrade formats in the target", ErrNoIndexes)
 	}
 	return fmt.Errorf("%w with INDEXMISSING or INDEXEMPTY: they need nodes of this release, "+
-		"and placedriver ctl upgrade formats", ErrNoIndexes)
+		"and placedriver ctl upgrade formats in the target", ErrNoIndexes)
 }

@@ -80,15 +80,7 @@ func SkippedIn(places []*replaypb.PlacesResponse) (all []Skipped) {
 	return all
 }
 
-// HTTPAddress returns that of a live node for a printed command, or a placeholder.
-func HTTPAddress(top *replaypb.TopologyResponse) string {
-	if nodes := client.Serving(top); len(nodes) > 0 {
-		return nodes[0].Http
-	}
-	return "NODE-OF-" + top.GetCluster() + ":12380"
-}
-
 // ForgetCommand returns the command that makes a namespace of a cluster forget another cluster.
 func ForgetCommand(top *replaypb.TopologyResponse, other, namespace string) string {
-	return "curl -X POST 'http://" + HTTPAddress(top) + "/syncer/forget/" + other + "?namespace=" + namespace + "'"
+	return client.ForgetCommand(top, other, namespace)
 }

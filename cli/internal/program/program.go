@@ -68,7 +68,7 @@ func Prepare(app *cli.App) *cli.App {
 		if len(c.Subcommands) > 0 {
 			c.Action = group
 		} else if c.Action != nil {
-			c.Action = explained(c.Action)
+			c.Action = addressed(explained(c.Action))
 		}
 	})
 	Connects(app.Commands...)
@@ -122,7 +122,7 @@ func Each(commands []*cli.Command, f func(*cli.Command)) {
 // Run runs a command line and returns the exit code. Results go to the app's Writer. Errors,
 // warnings, questions and progress go to its ErrWriter. With --json an error is one line of JSON.
 func Run(ctx context.Context, app *cli.App, args []string) int {
-	app.Action = explained(app.Action)
+	app.Action = addressed(explained(app.Action))
 	if args[len(args)-1] != completionRequest {
 		args = optionsFirst(app, args)
 	}

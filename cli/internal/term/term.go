@@ -15,6 +15,9 @@ import (
 
 // Is reports whether a stream is a terminal.
 func Is(stream any) bool {
+	if filter, ok := stream.(interface{ Unwrap() io.Writer }); ok {
+		return Is(filter.Unwrap())
+	}
 	f, ok := stream.(*os.File)
 	if !ok {
 		return false

@@ -21,15 +21,17 @@ import (
 )
 
 func ctlCommand() *cli.Command {
-	return &cli.Command{
+	ctl := program.Advises(&cli.Command{
 		Name:  "ctl",
 		Usage: "inspect and change a cluster through a running placement driver",
 		Subcommands: []*cli.Command{
 			healthCommand(), namespaceCommand(), nodeCommand(), partitionCommand(), stepsCommand(), balanceCommand(), upgradeCommand(),
 			optimizeCommand(),
-			program.TakePassword(tableCommand())[0], program.TakePassword(indexCommand())[0], tlsCommand(),
 		},
-	}
+	})
+	ctl.Subcommands = append(ctl.Subcommands, program.TakePassword(tableCommand(), indexCommand())...) // they print keys
+	ctl.Subcommands = append(ctl.Subcommands, program.Advises(tlsCommand()))
+	return ctl
 }
 
 // command returns a command with the options that all have. takes names its argument, "" for none. The
@@ -135,7 +137,7 @@ func await(c *cli.Context, d *drivers, blocked *obstacles, done func(*placedrive
 	trouble := time.Time{}
 	for {
 		finished, left, err := awaited(c.Context, d, func(h *placedriver.Health) (bool, string) {
-			blocked.tell(shown.Say, h)
+			blocked.tell(func(text string) { shown.Say(program.WithAddresses(c, text)) }, h)
 			return done(h)
 		})
 		switch {

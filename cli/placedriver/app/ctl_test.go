@@ -116,7 +116,7 @@ func TestCtl(t *testing.T) {
 		{"namespace delete orders --yes order", 2, `got the name "order", want orders: nothing was done`},
 		{"namespace delete orders --yes orders --grace 721h", 2, `want 0 to 720h`},
 		{"namespace undelete orders", 6, `isn't deleted`},
-		{"namespace delete orders --yes orders", 0, `^namespace orders: deleted; its data is kept until 20.*Z; until then placedriver ctl namespace undelete restores it\n$`},
+		{"namespace delete orders --yes orders", 0, `^namespace orders: deleted; its data is kept until 20.*Z; until then placedriver ctl namespace undelete --driver \S+ restores it\n$`},
 		{"namespace list", 0, `(?m)^orders +3 +1 .* deleted, data kept for `},
 		{"namespace create orders", 6, `--grace 0`},
 		{"namespace undelete orders --wait", 0, `^namespace orders: restored\n$`},

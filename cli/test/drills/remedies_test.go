@@ -39,8 +39,8 @@ func TestPrintedRemedies(t *testing.T) {
 			d.do(fmt.Sprintf("set k%d %050000d", i, i))
 			pass(100 * time.Millisecond)
 		}
-		d.follow(`zankv-cdc changefeed update[^:]*? --bandwidth …`)
+		d.follow(`zankv-cdc changefeed update -c files --nodes \S+ --bandwidth …`)
 		d.must(d.primary.Client(1).Set(d.ctx, "k", 1, 0).Err())
-		d.follow(`zankv-cdc changefeed update[^:]*? --all-databases`)
+		d.follow(`zankv-cdc changefeed update -c files --nodes \S+ --all-databases`)
 	})
 }

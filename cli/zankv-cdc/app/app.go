@@ -31,8 +31,8 @@ func New(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 		Writer:      stdout,
 		ErrWriter:   stderr,
 		Commands: program.TakePassword(
-			tailCommand(), historyCommand(), changefeedCommand(), checkpointCommand(), consumersCommand(),
-			verifyCommand(), doctorCommand(), syncCommand(), importCommand(),
+			tailCommand(), historyCommand(), program.Advises(changefeedCommand()), program.Advises(checkpointCommand()),
+			consumersCommand(), verifyCommand(), program.Advises(doctorCommand()), syncCommand(), importCommand(),
 		),
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
+	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 )
 
@@ -62,6 +63,8 @@ With --snapshot, the changefeed first writes the whole state. Readers replace th
 correct again whatever the sink lacks or holds. Use it after a cluster was rebuilt or a topic lost messages. If the
 sink holds another history, only --snapshot works, and a position is refused.
 
+A link between clusters is refused, because its target keeps its checkpoints.
+
 Examples:
    Write the whole state, then the changes after it:
       zankv-cdc checkpoint set --nodes 10.0.0.1:12382 -c orders --partition all --snapshot
@@ -87,6 +90,12 @@ func setCheckpoint(c *cli.Context) error {
 		return err
 	}
 	return one(c, func(ctx context.Context, client *admin.Client, id string) (feeds.Status, error) {
+		if s, err := client.Get(ctx, id); err != nil {
+			return s, err
+		} else if s.Spec.IsLink() {
+			return s, failure.New(failure.Invalid, "if the link is stuck, follow zankv-cdc doctor -c "+id,
+				"changefeed %s is a link, and continues where its target's data ends: it has no checkpoint to set", id)
+		}
 		return client.SetCheckpoint(ctx, id, at)
 	},
 		func(s *feeds.Status) error {

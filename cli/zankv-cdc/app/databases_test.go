@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -135,7 +136,8 @@ func TestChangefeedOfAllDatabases(t *testing.T) {
 
 	// An existing archive gets the databases by an update, in the same directory.
 	folder := t.TempDir()
-	const left = "leaves out  default_db1, default_db15; to carry: zankv-cdc changefeed update -c files --all-databases"
+	left := "leaves out  default_db1, default_db15; to carry: zankv-cdc changefeed update -c files --nodes " +
+		os.Getenv("ZANKV_NODES") + " --all-databases"
 	for _, words := range []string{"create --sink-uri file://" + folder, "query"} {
 		if out := must(t, "changefeed "+words+" -c files"); !strings.Contains(out, left) {
 			t.Errorf("%s: %s", words, out)

@@ -67,7 +67,7 @@ func TestMisuse(t *testing.T) {
 		{"checkpoint set" + at + " -c x --position 0=never", "invalid start"},
 		{"checkpoint set" + at + " -c x --position 2-7 --partition 0 --snapshot", "contradicts"},
 		{"checkpoint set" + at + " -c x --snapshot", "name the partitions"},
-		{"consumers remove" + at, "list names all"},
+		{"consumers remove" + at, "list" + at + " names all"},
 		{"consumers list" + at + " --partition -1", "no partition"},
 		{"doctor", "--nodes is missing"},
 		{"doctor" + at + " -c", "flag needs an argument"},

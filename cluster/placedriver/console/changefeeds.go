@@ -108,7 +108,11 @@ func (c *Console) listFeeds(ctx context.Context, v *visit, namespaces []string) 
 			return nil, err
 		}
 		for i := range all {
-			rows = append(rows, feedRowOf(&all[i], nodes[0], time.Now()))
+			row := feedRowOf(&all[i], nodes[0], time.Now())
+			if row.Trouble != nil {
+				row.Trouble.Action = c.withAddresses(row.Trouble.Action)
+			}
+			rows = append(rows, row)
 		}
 	}
 	return rows, nil

@@ -98,7 +98,7 @@ func (e *examiner) recent(ctx context.Context) ([]Problem, error) {
 
 func (c *Console) examine(ctx context.Context) ([]Problem, error) {
 	if c.opts.Doctor == nil {
-		return nil, errors.New("the program that embeds this cluster has no doctor: run zankv-cdc doctor")
+		return nil, errors.New(c.withAddresses("the program that embeds this cluster has no doctor: run zankv-cdc doctor"))
 	}
 	nodes, err := grpcAddresses(c.opts.Meta.View())
 	if err != nil {
@@ -113,5 +113,8 @@ func (c *Console) examine(ctx context.Context) ([]Problem, error) {
 	ctx = canvass.WithNotes(ctx, func(string) {}) // the verdict names the sick nodes
 	canvass.Belong(ctx, nodes, c.opts.ClusterID)
 	problems, err := doctor.Problems(c.callContext(ctx, nil), nodes, c.opts.Dial)
+	for i := range problems {
+		problems[i].Action = c.withAddresses(problems[i].Action)
+	}
 	return problems, errors.Join(err, ctx.Err())
 }

@@ -150,7 +150,7 @@ func (c *Console) page(name string, build builder) http.Handler {
 		status, shown := http.StatusOK, name
 		if err != nil {
 			why := refusalOf(err)
-			status, shown, data = why.Status, "refusal", why
+			status, shown, data = why.Status, "refusal", &refusal{why.Status, c.withAddresses(why.Message)}
 		}
 		f := frame{
 			Page: name, Path: r.URL.Path, Cluster: c.opts.ClusterID, Version: c.opts.Version, Tabs: tabs,

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zankv/zankv/cdc/base/remedy"
 	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
@@ -31,6 +32,7 @@ func (c *Console) findings(cluster *Cluster) (groups []findingGroup) {
 		i := slices.IndexFunc(groups, func(g findingGroup) bool { return g.Code == f.Code && g.Severity == f.Severity })
 		switch {
 		case i < 0:
+			f.Action = c.withAddresses(f.Action)
 			g := findingGroup{Finding: f}
 			g.Command, g.Host = c.remedy(&f, cluster.Nodes)
 			groups = append(groups, g)
@@ -43,29 +45,29 @@ func (c *Console) findings(cluster *Cluster) (groups []findingGroup) {
 	return groups
 }
 
-// remedy is the first command to run about a finding. Words in capitals are filled in from the finding.
-type remedy struct {
+// firstStep is the first command to run about a finding. Words in capitals are filled in from the finding.
+type firstStep struct {
 	command string
 	onNode  bool // it is for the machine of the finding's node
 }
 
 var (
-	startNode  = remedy{"systemctl start zankv", true}
-	nodeLog    = remedy{"journalctl -u zankv -n 100", true}
-	diskLoad   = remedy{"iostat -x 1 5", true}
-	diskErrors = remedy{"dmesg --level=err,warn", true}
-	diskSpace  = remedy{"df -h /var/lib/zankv", true}
-	clock      = remedy{"timedatectl", true}
-	listNodes  = remedy{command: "placedriver ctl node list DRIVER"}
-	listSteps  = remedy{command: "placedriver ctl steps list DRIVER"}
-	compare    = remedy{command: "placedriver ctl partition compare PARTITION DRIVER"}
-	showTLS    = remedy{command: "placedriver ctl tls DRIVER"}
-	etcdStatus = remedy{command: "etcdctl endpoint status --cluster -w table"}
-	showHealth = remedy{command: "placedriver ctl health DRIVER"}
+	startNode  = firstStep{"systemctl start zankv", true}
+	nodeLog    = firstStep{"journalctl -u zankv -n 100", true}
+	diskLoad   = firstStep{"iostat -x 1 5", true}
+	diskErrors = firstStep{"dmesg --level=err,warn", true}
+	diskSpace  = firstStep{"df -h /var/lib/zankv", true}
+	clock      = firstStep{"timedatectl", true}
+	listNodes  = firstStep{command: "placedriver ctl node list DRIVER"}
+	listSteps  = firstStep{command: "placedriver ctl steps list DRIVER"}
+	compare    = firstStep{command: "placedriver ctl partition compare PARTITION DRIVER"}
+	showTLS    = firstStep{command: "placedriver ctl tls DRIVER"}
+	etcdStatus = firstStep{command: "etcdctl endpoint status --cluster -w table"}
+	showHealth = firstStep{command: "placedriver ctl health DRIVER"}
 )
 
 // remedies has a row for each health.Code.
-var remedies = map[health.Code]remedy{
+var remedies = map[health.Code]firstStep{
 	"node-down": startNode, "replica-silent": startNode,
 	"no-leader": listNodes, "no-quorum": listNodes, "no-replica": listNodes, "lost-history": listNodes,
 	"stale-metadata": listNodes, "not-checked": listNodes, "clocks-differ": listNodes,
@@ -113,4 +115,13 @@ func (c *Console) remedy(f *health.Finding, nodes []Node) (command, host string)
 	return strings.NewReplacer(
 		"DRIVER", "--driver "+shell.Word(c.opts.Address), "PARTITION", shell.Word(f.Partition), "NAMESPACE", shell.Word(namespace),
 	).Replace(r.command), host
+}
+
+// withAddresses gives the commands in a text the address of this cluster.
+func (c *Console) withAddresses(text string) string {
+	here := remedy.Cluster{Nodes: "HOST:GRPC", Drivers: c.opts.Address}
+	if nodes, err := grpcAddresses(c.opts.Meta.View()); err == nil {
+		here.Nodes = strings.Join(nodes[:min(len(nodes), 3)], ",")
+	}
+	return here.Complete(text)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/zankv/zankv/cluster/meta/memmeta"
 	"github.com/zankv/zankv/cluster/monitoring/health"
 )
 
@@ -36,11 +37,17 @@ func TestFindingsAreGrouped(t *testing.T) {
 			Code: "replicas-disagree", Partition: fmt.Sprint("shop-", i), Reason: "they differ",
 		})
 	}
-	groups := New(Options{Address: "pd:1"}).findings(&Cluster{
+	found[0].Action = "see placedriver ctl health, and zankv-cdc doctor"
+	store := memmeta.New()
+	defer store.Close()
+	groups := New(Options{Address: "pd:1", Meta: store}).findings(&Cluster{
 		Verdict: &health.Report{Findings: found}, Nodes: []Node{{ID: 7, Address: "db7:12380"}},
 	})
 	if reason := groups[2].Others[1]; reason != "shop-2: they differ" {
 		t.Errorf("a reason that doesn't name its partition is shown as %q", reason)
+	}
+	if got := groups[0].Action; got != "see placedriver ctl health --driver pd:1, and zankv-cdc doctor --nodes HOST:GRPC" {
+		t.Errorf("the remedy is %q", got)
 	}
 	var got []string
 	for _, g := range groups {

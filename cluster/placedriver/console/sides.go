@@ -110,7 +110,7 @@ func (j *judge) compareKeys(row *conflictRow, d *dispute, now *comparepb.State) 
 	}
 	if there.other == "" {
 		there.Instead = "No link from here names the nodes of " + head.Source + ". To keep this side, run " +
-			"zankv-repair conflicts apply " + shortID(head.ID) + " --side there, with one of them in --other."
+			j.command(d, "there", "", row.Changed) + ", with one of them in --other."
 		if j.closed[d.namespace] {
 			here.Instead = closedHere
 		}

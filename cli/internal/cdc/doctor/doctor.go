@@ -157,10 +157,13 @@ func place(s *feeds.Status, st standing.Partition, name string, logs []client.Lo
 	applied := slices.MaxFunc(logs, func(a, b client.Log) int { return cmp.Compare(a.Applied, b.Applied) }).Applied
 	switch {
 	case complete && at.Index > applied:
+		action := "remove the changefeed and create it again"
+		if s.Spec.IsLink() { // its target would keep the checkpoint
+			action = "let the link run, and follow the remedy that it reports within a minute"
+		}
 		return []Finding{of(s, st, changefeed.StageLogRead, changefeed.CodeHistory,
 			fmt.Sprintf("the checkpoint %s of %s is beyond what any replica has applied, index %d", at, name, applied),
-			"if the cluster was restored or recreated, remove the changefeed and create it again; otherwise wait "+
-				"until the replicas have caught up")}
+			"if the cluster was restored or recreated, "+action+"; otherwise wait until the replicas have caught up")}
 	case complete && oldest.Index > at.Index:
 		return []Finding{of(s, st, changefeed.StageCompaction, changefeed.CodeLogCompacted,
 			fmt.Sprintf("the log of %s begins after %s on every replica, but the checkpoint is %s: the changes in "+

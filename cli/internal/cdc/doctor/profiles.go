@@ -1,14 +1,18 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/direct"
+	"github.com/zankv/zankv/cdc/base/remedy"
+	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cdc/changefeed"
 	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cli/internal/cdc/succession"
@@ -71,8 +75,20 @@ func (l namespaceLinks) readProfile(ctx context.Context, c *client.Cluster,
 	return c.Profile(l.namespace).Whole(ctx)
 }
 
+// nodeOf returns a gRPC address of this cluster or a linked one, or else a placeholder.
+func (l namespaceLinks) nodeOf(cluster string) string {
+	if own := clusterclient.Serving(l.top); cluster == l.top.Cluster && len(own) > 0 {
+		return own[0].Grpc
+	}
+	_, nodes := l.feedTo(cluster)
+	first, _, _ := strings.Cut(nodes, ",")
+	return cmp.Or(first, "NODE-OF-"+cluster+":12382")
+}
+
 func (l namespaceLinks) uncompared(cluster string, err error) []Finding {
-	action := "run zankv-repair status where both clusters can be reached"
+	both := slices.Compact([]string{l.nodeOf(l.top.Cluster), l.nodeOf(cluster)})
+	action := "run zankv-repair status --clusters " + shell.Word(strings.Join(both, ",")) +
+		" where both clusters can be reached"
 	if errors.Is(err, profile.ErrOlder) {
 		action = "upgrade " + cluster
 	}
@@ -89,6 +105,9 @@ func (l namespaceLinks) compare(from, to, noted *profile.Profile, now time.Time)
 	})
 	if lack == nil {
 		return nil
+	}
+	for _, id := range []string{from.Cluster, to.Cluster} {
+		lack.Action = remedy.Cluster{Nodes: l.nodeOf(id)}.CompleteIn(id, lack.Action)
 	}
 	changed := max(from.Changed(), to.Changed())
 	if noted != nil {

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/client"
@@ -90,7 +91,7 @@ func KeysOf(ctx context.Context, c *client.Cluster, namespace string) (uint64, e
 func Described(c *client.Cluster, top *replaypb.TopologyResponse, side *primacy.Side, places []*replaypb.PlacesResponse,
 ) primaries.Cluster {
 	return primaries.Cluster{
-		Side: side, Nodes: c.String(), HTTP: client.HTTPAddress(top), Neighbours: Neighbours(places),
+		Side: side, Nodes: c.String(), HTTP: clusterclient.PrintedHTTP(top), Neighbours: Neighbours(places),
 		Targets: Peers(places),
 	}
 }

@@ -2,7 +2,9 @@ package status
 
 import (
 	"slices"
+	"strings"
 
+	"github.com/zankv/zankv/cdc/base/remedy"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/replay/viakafka"
@@ -38,7 +40,8 @@ func (s *survey) blocked() {
 	for _, k := range s.all {
 		for _, f := range k.feeds {
 			if t := BlockedBy(&f); t != nil {
-				s.Blocked = append(s.Blocked, Blocked{k.id, f.Spec.Namespace, f.Spec.ID, t.Reason, t.Action})
+				action := remedy.Cluster{Nodes: strings.Join(k.peer.Nodes(), ",")}.Complete(t.Action)
+				s.Blocked = append(s.Blocked, Blocked{k.id, f.Spec.Namespace, f.Spec.ID, t.Reason, action})
 			}
 		}
 	}

@@ -3,7 +3,9 @@ package status
 import (
 	"context"
 	"fmt"
+	"strings"
 
+	"github.com/zankv/zankv/cdc/base/remedy"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cluster/peer/profile"
 )
@@ -37,6 +39,9 @@ func (s *survey) lacks(ctx context.Context) {
 			continue
 		}
 		if l := profile.Compare(way.Namespace, from, to.own, noted); l != nil {
+			for _, k := range s.all {
+				l.Action = remedy.Cluster{Nodes: strings.Join(k.peer.Nodes(), ",")}.CompleteIn(k.id, l.Action)
+			}
 			s.Lacks = append(s.Lacks, l)
 		}
 	}
