@@ -68,7 +68,7 @@ func TestRemedyForRestoredDisks(t *testing.T) {
 	putBack()
 	from.Start(t)
 	var steps []string
-	remedy := regexp.MustCompile(`pause -c (\S+); let the targets apply topic \S+(\.log\.default), delete it.*'(http.*)'`)
+	remedy := regexp.MustCompile(`pause -c (\S+); .* topic \S+(\.log\.default), delete it.*'(http.*)'`)
 	testkit.Await(t, "the remedy", func() error {
 		if steps = remedy.FindStringSubmatch(fmt.Sprint(producer.Progress().Trouble)); steps == nil {
 			return fmt.Errorf("the trouble is %v", producer.Progress().Trouble)

@@ -89,7 +89,8 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 		head.last, at.Position = first.Stamp.Position, first.Stamp.Position
 	}
 	t.Meter.Reset.Store(new(fmt.Sprintf("let the targets apply topic %s, delete it, and make each target forget the "+
-		"source: curl -X POST 'http://NODE-OF-TARGET:12380/syncer/forget/%s?namespace=%s'", log.name, p.o.Cluster, name)))
+		"source: curl -X POST 'http://NODE-OF-TARGET:12380/syncer/forget/%s?namespace=%s'",
+		log.name, p.o.Cluster, name)))
 	w := &logWriter{sink: s, target: t, identity: head, acks: make(chan ack, maxAcks)}
 	w.own.PerSecond = t.Spec.BandwidthBytes
 	w.resume = changefeed.Resume{Known: true, Decides: true, Lags: true, After: at.Position, History: at.History,

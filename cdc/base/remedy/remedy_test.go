@@ -13,7 +13,7 @@ func TestComplete(t *testing.T) {
 		"": {
 			"then: zankv-cdc changefeed accept-gap -c f[ --nodes a:1,b:1]. Or run zankv-cdc doctor --nodes c:1",
 			"(zankv-cdc checkpoint set[ --nodes a:1,b:1]), or name another node with --nodes",
-			"placedriver ctl partition recover[ --driver d:1] default-0; placedriver ctl health[ --driver d:1] shows it",
+			"placedriver ctl partition recover[ --driver d:1] default-0; placedriver ctl health[ --driver d:1] says",
 			`{"action": "see zankv-repair status[ --clusters a:1]", "reason": "--nodes"}`,
 			"zankv-cdc sync[ --source a:1,b:1] --target c:1",
 			"start zankv-cdc import on db1 again, or zankv-cdc import[ --nodes a:1,b:1] --abort",

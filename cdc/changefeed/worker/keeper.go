@@ -189,8 +189,8 @@ func (w *worker) observe(now time.Time) *changefeed.Progress {
 	w.mu.Unlock()
 
 	signs := Signs{Changefeed: w.spec.ID, Broker: w.broker.Load(), Bandwidth: w.spec.BandwidthBytes, BudgetUsed: w.o.Budget.Used(), BudgetTotal: w.o.Budget.Total(),
-		Failure: w.advised(health.warned(now)),
-		Tries:   health.tries, Lost: health.lost, FullSync: health.full, Behind: health.behind, Registry: health.registry,
+		Failure: w.advised(health.warned(now)), Tries: health.tries, Lost: health.lost,
+		FullSync: health.full, Behind: health.behind, Registry: health.registry,
 		Doubt: cmp.Or(w.meter.Doubt.Load(), leftoversError(w.spec.ID, p.Leftovers))}
 	if gap := w.spec.OpenGap(&p); gap != nil {
 		signs.Gap = gap.Trouble(w.spec)

@@ -29,7 +29,8 @@ func ctlCommand() *cli.Command {
 			optimizeCommand(),
 		},
 	})
-	ctl.Subcommands = append(ctl.Subcommands, program.TakePassword(tableCommand(), indexCommand())...) // they print keys
+	// These print keys, which must stay as they are.
+	ctl.Subcommands = append(ctl.Subcommands, program.TakePassword(tableCommand(), indexCommand())...)
 	ctl.Subcommands = append(ctl.Subcommands, program.Advises(tlsCommand()))
 	return ctl
 }

@@ -202,7 +202,8 @@ func TestRemedyForLinkOfRestoredDisks(t *testing.T) {
 		pass(time.Minute)
 		doctor := "zankv-cdc doctor --nodes " + b.GRPC
 		commands := regexp.MustCompile(`(zankv-cdc|curl) [^;\n]*`).FindAllString(d.run(doctor, 1).String(), -1)
-		for _, tool := range []string{"doctor --json", "changefeed list --json", "changefeed query -c sync-default-to-dc-a"} {
+		others := []string{"doctor --json", "changefeed list --json", "changefeed query -c sync-default-to-dc-a"}
+		for _, tool := range others {
 			if p := d.run("zankv-cdc "+tool+" --nodes "+b.GRPC, 0, 1); !strings.Contains(p.String(), commands[0]) {
 				d.Errorf("%s doesn't print %s", tool, commands[0])
 			}

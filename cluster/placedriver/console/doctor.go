@@ -98,7 +98,8 @@ func (e *examiner) recent(ctx context.Context) ([]Problem, error) {
 
 func (c *Console) examine(ctx context.Context) ([]Problem, error) {
 	if c.opts.Doctor == nil {
-		return nil, errors.New(c.withAddresses("the program that embeds this cluster has no doctor: run zankv-cdc doctor"))
+		return nil, errors.New("the program that embeds this cluster has no doctor: " +
+			c.withAddresses("run zankv-cdc doctor"))
 	}
 	nodes, err := grpcAddresses(c.opts.Meta.View())
 	if err != nil {

@@ -46,7 +46,8 @@ func TestFindingsAreGrouped(t *testing.T) {
 	if reason := groups[2].Others[1]; reason != "shop-2: they differ" {
 		t.Errorf("a reason that doesn't name its partition is shown as %q", reason)
 	}
-	if got := groups[0].Action; got != "see placedriver ctl health --driver pd:1, and zankv-cdc doctor --nodes HOST:GRPC" {
+	const action = "see placedriver ctl health --driver pd:1, and zankv-cdc doctor --nodes HOST:GRPC"
+	if got := groups[0].Action; got != action {
 		t.Errorf("the remedy is %q", got)
 	}
 	var got []string
