@@ -25,6 +25,7 @@ func (s *Spec) Child(number int) Spec {
 	c.SinkURI = childURI(s.SinkURI, number)
 	c.AllDatabases, c.FromDatabases, c.Created, c.Generation = false, nil, 0, 0
 	c.Parent, c.ParentCreated, c.ParentGeneration = s.ID, s.Created, s.Generation
+	c.Missed = nil
 	// After a takeover the topic may have keys of a database that never arrived here.
 	if s.Takeover == nil && (!slices.Contains(s.FromDatabases, number) || NamesPartitions(s.From)) {
 		c.From = FromFirstWrite

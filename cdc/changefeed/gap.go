@@ -13,7 +13,8 @@ import (
 type OnGap string
 
 const (
-	// GapSnapshot records the gap, and continues with a snapshot. An empty OnGap means the same.
+	// GapSnapshot records the gap, and continues with a snapshot. So does an empty OnGap, but only
+	// GapSnapshot asks for a snapshot in a takeover too: see Spec.ContinuesFromLog.
 	GapSnapshot OnGap = "snapshot"
 	// GapFail records the gap, and stops until an operator accepts it.
 	GapFail OnGap = "fail"
@@ -35,6 +36,9 @@ type Gap struct {
 	Found     int64          `json:"found"`
 	// Why is the cause of the last one; "" if the log has dropped the changes.
 	Why string `json:"why,omitempty"`
+
+	// missed describes the open ones of Spec.Missed. Only Feed.OpenGap sets it.
+	missed string
 }
 
 // OpenGap returns a partition's gap, or nil if it has none that isn't accepted.
@@ -48,6 +52,9 @@ func (s *Spec) OpenGap(p *Progress) *Gap {
 // NewestGap returns when the last open gap of any partition was found, or 0. As Spec.GapsAccepted, it accepts
 // all of them.
 func (f *Feed) NewestGap() (found int64) {
+	for _, m := range f.Spec.OpenMissed() {
+		found = max(found, m.Found)
+	}
 	for _, p := range f.Progress {
 		if g := f.Spec.OpenGap(&p); g != nil {
 			found = max(found, g.Found)
@@ -58,9 +65,6 @@ func (f *Feed) NewestGap() (found int64) {
 
 // SnapshotEndsGap reports whether the sink wants only the state, so that a snapshot makes up for lost changes.
 func (s *Spec) SnapshotEndsGap() bool { return s.IsLink() || s.Records == States }
-
-// NeedsEveryChange reports whether no snapshot may take the place of changes, unless an operator agrees.
-func (s *Spec) NeedsEveryChange() bool { return s.OnGap == GapFail && !s.SnapshotEndsGap() }
 
 // Restorable reports whether the sink is an archive that a point-in-time recovery can use.
 func (s *Spec) Restorable() bool {
@@ -87,7 +91,13 @@ func (g *Gap) Trouble(s *Spec) *Trouble {
 		t.Reason += fmt.Sprintf(", in %d gaps", g.Count)
 	}
 	accept := "zankv-cdc changefeed accept-gap -c " + cmp.Or(s.Parent, s.ID)
+	if g.missed != "" {
+		t.Reason += "; " + g.missed
+	}
 	switch {
+	case g.onlyMissed():
+		t.Stage, t.Reason = StageSink, g.missed
+		t.Action = "the changefeed goes on without these changes. Tell its readers, and then: " + accept
 	case g.Until == 0 && s.OnGap == GapFail && g.Why != "":
 		t.Action = "continue with a snapshot: " + accept + ". To get the changes that the log still has instead, " +
 			"first pause it, and run zankv-cdc checkpoint set"

@@ -96,6 +96,8 @@ type Spec struct {
 	OnGap   OnGap  `json:"on_gap,omitempty"`
 	// GapsAccepted is the Gap.Found up to which an operator, or a backup, has accepted gaps.
 	GapsAccepted int64 `json:"gaps_accepted,omitempty"`
+	// Missed are the gaps that lie outside this cluster's log, oldest first. A parent has those of its children.
+	Missed []Missed `json:"missed,omitempty"`
 	// BandwidthBytes limits the bytes that each partition sends in a second; 0 means no limit.
 	BandwidthBytes int64 `json:"bandwidth_bytes,omitempty"`
 	// Runner is the kind of process that runs the changefeed: RunBySyncer, or the data nodes as
@@ -112,7 +114,7 @@ type Spec struct {
 	ParentCreated    int64  `json:"parent_created,omitempty"`
 	ParentGeneration uint64 `json:"parent_generation,omitempty"`
 	// Handover says that the sink's readers follow a planned switch to another cluster without a snapshot:
-	// they know event.Predecessor.
+	// they know event.Predecessor. ContinuesFromLog implies that.
 	Handover bool `json:"handover,omitempty"`
 	// Takeover is set if another cluster began the sink's stream.
 	Takeover *Takeover `json:"takeover,omitempty"`

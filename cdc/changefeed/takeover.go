@@ -15,7 +15,7 @@ type Takeover struct {
 	// Turn orders the writers of the stream. It is 0 for the founder, and later a time in ms since 1970.
 	Turn uint64 `json:"turn"`
 	// After has, by namespace, the positions up to which the stream already has this cluster's changes. They
-	// are a list as in Spec.From. Other namespaces begin with a snapshot, unless NeedsEveryChange.
+	// are a list as in Spec.From. Other namespaces begin with a snapshot, unless ContinuesFromLog.
 	After map[string]string `json:"after,omitempty"`
 	// Opened has the positions at which this cluster was opened to clients, in the same form. It is empty unless a
 	// link has brought the earlier writer's changes into this cluster's log.
@@ -48,6 +48,10 @@ func (s *Spec) Start() string {
 
 // Seamless reports whether the changefeed takes a stream over without a snapshot.
 func (s *Spec) Seamless() bool { return s.Takeover != nil && s.Takeover.After[s.Namespace] != "" }
+
+// ContinuesFromLog reports whether a takeover looks in the log for the changes that the stream lacks. It writes a
+// snapshot only if they aren't there.
+func (s *Spec) ContinuesFromLog() bool { return s.OnGap != GapSnapshot && !s.SnapshotEndsGap() }
 
 // Immovable returns why another cluster can't take the changefeed's stream over, and what to do. It
 // returns "" if one can.

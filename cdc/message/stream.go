@@ -78,6 +78,10 @@ func (w *Writer) control(ctx context.Context, m *Message, encode func(dst []byte
 // If the earlier snapshot had the same base, the new begin gets a time that is one nanosecond
 // later. So a reader can distinguish it from a repeated begin.
 func (w *Writer) BeginSnapshot(ctx context.Context, of *changefeed.Base) error {
+	if w.predecessor != nil {
+		// Readers drop the predecessor's changes here, so they need those again that a link brings later.
+		w.target.Inherited = nil
+	}
 	base, time := &of.Stamp, of.Time
 	if err := w.sender.usable(); err != nil {
 		return err

@@ -25,7 +25,7 @@ func (w *Writer) takeOver(o *Options) {
 	}
 	before := Tail{Last: o.Tail.Inherited}
 	end, err := before.read(o.Tombstones)
-	if spec.Handover || spec.NeedsEveryChange() {
+	if spec.Handover || spec.ContinuesFromLog() {
 		w.predecessor = &event.Predecessor{
 			Cluster: o.Tail.InheritedFrom, History: end.resume.History, Position: end.last,
 		}
@@ -39,10 +39,10 @@ func (w *Writer) takeOver(o *Options) {
 		found.Begun++
 	}
 	// Other readers expect a snapshot after an incomplete event.
-	if found.Broken || end.open && !spec.NeedsEveryChange() {
+	if found.Broken || end.open && !spec.ContinuesFromLog() {
 		w.resume = changefeed.Resume{Known: true, InSnapshot: true, Store: w.resume.Store}
 	}
-	if w.resume.Inherited = found; spec.NeedsEveryChange() && !o.Target.Rewind {
+	if w.resume.Inherited = found; spec.ContinuesFromLog() && !o.Target.Rewind {
 		w.target.Inherited = found
 	}
 }

@@ -59,6 +59,9 @@ func (c *Client) Update(ctx context.Context, id string, change Change) (Status, 
 		return s, failure(NotSupported, "changefeed %s: the node runs an earlier release that knows no gaps, and has "+
 			"made only the other changes: repeat it when all nodes run the new release", id)
 	}
+	if err == nil && change.Missed != "" && len(s.Spec.Missed) == 0 {
+		return s, failure(NotSupported, "changefeed %s: the node runs an earlier release that can't record the gap", id)
+	}
 	if err == nil && change.OnGrowth != nil && *change.OnGrowth != s.Spec.OnGrowth {
 		return s, failure(NotSupported, "changefeed %s: the node runs an earlier release that lacks --on-growth, and "+
 			"has made only the other changes: repeat it when all nodes run the new release", id)

@@ -33,6 +33,7 @@ func specToPB(s *changefeed.Spec) *adminpb.Spec {
 		OldValue: s.OldValue, PlainKeys: s.PlainKeys, Handover: s.Handover, Takeover: takeoverToPB(s.Takeover),
 		AllDatabases: s.AllDatabases, Parent: s.Parent, OnGap: string(s.OnGap), GapsAccepted: s.GapsAccepted,
 		OnGrowth: string(s.OnGrowth), Layout: s.Layout, Revisions: revisionsToPB(s.Revisions),
+		Missed: missedToPB(s.Missed),
 	}
 }
 
@@ -48,8 +49,22 @@ func specFromPB(s *adminpb.Spec) changefeed.Spec {
 		AllDatabases: s.GetAllDatabases(), Parent: s.GetParent(),
 		OnGap: changefeed.OnGap(s.GetOnGap()), GapsAccepted: s.GetGapsAccepted(),
 		OnGrowth: changefeed.OnGrowth(s.GetOnGrowth()), Layout: s.GetLayout(),
-		Revisions: revisionsFromPB(s.GetRevisions()),
+		Revisions: revisionsFromPB(s.GetRevisions()), Missed: missedFromPB(s.GetMissed()),
 	}
+}
+
+func missedToPB(missed []changefeed.Missed) (all []*adminpb.Missed) {
+	for _, m := range missed {
+		all = append(all, &adminpb.Missed{What: m.What, Found: m.Found})
+	}
+	return all
+}
+
+func missedFromPB(missed []*adminpb.Missed) (all []changefeed.Missed) {
+	for _, m := range missed {
+		all = append(all, changefeed.Missed{What: m.GetWhat(), Found: m.GetFound()})
+	}
+	return all
 }
 
 func revisionsToPB(revisions []changefeed.Revision) (all []*adminpb.Revision) {
@@ -166,6 +181,10 @@ func progressToPB(p *changefeed.Progress) *adminpb.Progress {
 		pb.Gap = &adminpb.Gap{After: positionToPB(g.After), From: g.From, Through: positionToPB(g.Through), Until: g.Until,
 			Count: g.Count, LastAfter: positionToPB(g.LastAfter), Found: g.Found, Why: g.Why}
 	}
+	if i := p.Inherited; i != nil {
+		pb.Inherited = &adminpb.Inherited{Cluster: i.Cluster, Turn: i.Turn, Partition: i.Partition, Time: i.Time,
+			After: positionToPB(i.After), History: uint64(i.History), Next: positionToPB(i.Next), Begun: i.Begun}
+	}
 	if t := p.Trouble; t != nil {
 		pb.Trouble = &adminpb.Trouble{Stage: string(t.Stage), Code: string(t.Code), Reason: t.Reason, Action: t.Action, Since: t.Since}
 	}
@@ -186,6 +205,11 @@ func progressFromPB(pb *adminpb.Progress) (changefeed.Progress, error) {
 	if g := pb.Gap; g != nil {
 		p.Gap = &changefeed.Gap{After: positionFromPB(g.After), From: g.From, Through: positionFromPB(g.Through),
 			Until: g.Until, Count: g.Count, LastAfter: positionFromPB(g.LastAfter), Found: g.Found, Why: g.Why}
+	}
+	if i := pb.Inherited; i != nil {
+		p.Inherited = &changefeed.Inherited{Cluster: i.Cluster, Turn: i.Turn, Partition: i.Partition, Time: i.Time,
+			After: positionFromPB(i.After), History: event.History(i.History), Next: positionFromPB(i.Next),
+			Begun: i.Begun}
 	}
 	if t := pb.Trouble; t != nil {
 		p.Trouble = &changefeed.Trouble{Stage: changefeed.Stage(t.Stage), Code: changefeed.Code(t.Code), Reason: t.Reason, Action: t.Action, Since: t.Since}
@@ -225,6 +249,8 @@ type Change struct {
 	OnGrowth                           *changefeed.OnGrowth
 	// GapsAccepted accepts the gaps that were found up to this time.
 	GapsAccepted int64
+	// Missed is passed to Spec.AddMissed, unless it is "".
+	Missed string
 	// Generation is the generation that the definition must have; 0 accepts any.
 	Generation uint64
 	// Restart allows the changes that otherwise need a pause. Nodes of former releases ignore it.
@@ -236,7 +262,7 @@ func (c *Change) toPB(id string) *adminpb.UpdateRequest {
 		Id: id, SinkUri: c.SinkURI, From: c.From, To: c.To, Archive: c.Archive, Digests: c.Digests, BandwidthBytes: c.BandwidthBytes, Runner: c.Runner,
 		Format: (*string)(c.Format), Heartbeat: (*int64)(c.Heartbeat), Generation: c.Generation, Restart: c.Restart,
 		AllDatabases: c.AllDatabases, Handover: c.Handover, OnGap: (*string)(c.OnGap), GapsAccepted: c.GapsAccepted,
-		OnGrowth: (*string)(c.OnGrowth),
+		OnGrowth: (*string)(c.OnGrowth), Missed: c.Missed,
 	}
 	if c.Filter != nil {
 		r.Filter = filterToPB(c.Filter)

@@ -15,7 +15,7 @@ const holdWithin = 2 * time.Second
 // beginHolds has the partitions keep their logs for a new changefeed, which may not run for a long time. A link,
 // and a changefeed that begins with a snapshot, need nothing before they run.
 func (s *Server) beginHolds(ctx context.Context, spec *changefeed.Spec) {
-	searches := spec.Takeover != nil && spec.NeedsEveryChange()
+	searches := spec.Takeover != nil && len(spec.Takeover.Opened) > 0 && spec.ContinuesFromLog()
 	if spec.IsLink() || spec.Start() == changefeed.FromSnapshot && !searches {
 		return
 	}

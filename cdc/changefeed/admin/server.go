@@ -260,6 +260,9 @@ func (s *Server) Update(ctx context.Context, r *adminpb.UpdateRequest) (*adminpb
 			return old, err
 		}
 		next, beside := changed(old, r)
+		if r.GetMissed() != "" {
+			next.AddMissed(r.GetMissed(), s.now().UnixNano())
+		}
 		if !isWebhook(old.SinkURI) || bodyFormat(old.SinkURI) == "array" {
 			next.SinkURI = withArrayBody(next.SinkURI)
 		}

@@ -44,7 +44,7 @@ func Of(s *admin.Status, now time.Time) []Partition {
 	for n := range Count(s) {
 		st := Partition{Partition: n, Owner: s.Owners[n].Process}
 		st.Progress, st.Begun = s.Progress[n]
-		st.Gap = s.Spec.OpenGap(&st.Progress)
+		st.Gap = s.OpenGap(n)
 		st.State, st.Trouble = worker.Standing(&s.Feed, n, now)
 		if f := &st.Progress.Figures; st.Owner == "" {
 			f.EventsPerSecond, f.BytesPerSecond, f.Buffered = 0, 0, 0

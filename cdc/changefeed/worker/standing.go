@@ -23,11 +23,13 @@ const (
 // it.
 func Standing(f *changefeed.Feed, partition uint32, now time.Time) (changefeed.State, *changefeed.Trouble) {
 	state, trouble := savedStanding(f, partition, now)
-	gap := f.Spec.OpenGap(new(f.Progress[partition]))
+	gap := f.OpenGap(partition)
+	warnsOfGap := state == changefeed.Warning && trouble != nil && trouble.Code == changefeed.CodeGap
 	switch {
-	case gap != nil && state == changefeed.Normal: // a new owner hasn't saved anything yet
+	// A new owner hasn't saved anything yet, and no owner reports Spec.Missed.
+	case gap != nil && (state == changefeed.Normal || warnsOfGap):
 		return changefeed.Warning, gap.Trouble(&f.Spec)
-	case gap == nil && state == changefeed.Warning && trouble != nil && trouble.Code == changefeed.CodeGap:
+	case warnsOfGap:
 		return changefeed.Normal, nil // it was just accepted
 	}
 	return state, trouble

@@ -47,9 +47,9 @@ func (a *attempt) planTakeover(s *startPoint, r *changefeed.Resume) error {
 	t.writer, _ = a.writer.(changefeed.FilteringWriter)
 	unused := t.end.Cluster == "" && !r.Expired && spec.Layout[spec.Namespace] == 0
 	switch {
-	case unused && (!spec.NeedsEveryChange() || len(spec.Takeover.Opened) == 0 && spec.Parent == ""):
+	case unused && (!spec.ContinuesFromLog() || len(spec.Takeover.Opened) == 0 && spec.Parent == ""):
 		return nil // the stream begins with this snapshot
-	case !spec.NeedsEveryChange():
+	case !spec.ContinuesFromLog():
 		a.takeover = t
 		return nil
 	}
@@ -157,7 +157,7 @@ func (t *takeover) searchFrom(ctx context.Context, from changefeed.Place, last e
 		if item.Event != nil && item.Position.Compare(last) <= 0 {
 			t.examine(item, &rest)
 		}
-		if rest.gone != "" || item.Position.Compare(last) >= 0 || rest.found && !t.w.spec.NeedsEveryChange() {
+		if rest.gone != "" || item.Position.Compare(last) >= 0 || rest.found && !t.w.spec.ContinuesFromLog() {
 			return rest, nil
 		}
 	}

@@ -23,7 +23,7 @@ import (
 // movingFeeds are the options of a changefeed for each format of Kafka, by id. Its topic is dc-a.ID.
 var movingFeeds = map[string][]string{
 	"moving-exact":    {"--handover"},
-	"moving-snapshot": {},
+	"moving-snapshot": {"--on-gap", "snapshot"},
 	"moving-filtered": {"--handover", "--table", "Jedis"},
 	"moving-state":    {"--handover", "--records", "state", "--partitioner", "murmur2"},
 	"moving-debezium": {"--format", "debezium"},

@@ -39,14 +39,15 @@ func definitionFlags() []cli.Flag {
 		&cli.StringFlag{Name: "bandwidth",
 			Usage: "bandwidth limit of each partition, in `BYTES` per second, such as 10MiB; 0: no limit", DefaultText: "0"},
 		&cli.StringFlag{Name: "archive", Usage: "sink `URI` of a file:// or s3:// changefeed of the same namespace, to continue from when the log no longer has the next change"},
-		&cli.StringFlag{Name: "on-gap", DefaultText: "snapshot", Usage: "`ACTION` if the next changes are gone: " +
-			"snapshot continues with the state, fail stops. Either way, the gap is reported until accept-gap"},
+		&cli.StringFlag{Name: "on-gap", DefaultText: "a snapshot, only after a gap", Usage: "`ACTION` if the next " +
+			"changes are gone: fail stops; snapshot continues with the state, and does so after a switch to another " +
+			"cluster too. Either way, a gap is reported until accept-gap"},
 		&cli.StringFlag{Name: "on-growth", DefaultText: "the growth asks", Usage: "`CHOICE` for a Kafka topic of " +
 			"changes when the namespace grows: keep its partitions, so that keys stay in order, or add some"},
 		&cli.BoolFlag{Name: "all-databases", Usage: "also deliver databases 1 to 15 of the namespace, including those " +
 			"first used later; the name of a topic, stream or subject must contain {namespace}"},
-		&cli.BoolFlag{Name: "handover", Usage: "the topic's readers follow a planned switch to another cluster " +
-			"without a snapshot: they know the field takes_over"},
+		&cli.BoolFlag{Name: "handover", Usage: "write no snapshot in a planned switch to another cluster, " +
+			"even with state records or --on-gap snapshot"},
 		&cli.BoolFlag{Name: "no-digests", Usage: "don't keep digests of filtered changes; the sink can't be verified then. A new changefeed without heartbeats keeps none"},
 		&cli.BoolFlag{Name: "digests", Usage: "keep digests of filtered changes where the default is to drop them"})...)
 }
@@ -110,7 +111,7 @@ func createCommand() *cli.Command {
 				"the namespace"},
 		plainKeysFlag(),
 		&cli.StringFlag{Name: "take-over", Usage: "continue the Kafka stream that a changefeed with the same id " +
-			"began in this `CLUSTER`: fence its writer, and write a snapshot, or with --on-gap fail the missing changes"},
+			"began in this `CLUSTER`: fence its writer, and write the missing changes, or else a snapshot"},
 		&cli.StringFlag{Name: "large", DefaultText: "split for changes, skip-value for state",
 			Usage: "`HOW` to send values that are too large for a message: split (several messages), skip-value " +
 				"(a message that says so), reference (also names the command that reads the value), or fail"},

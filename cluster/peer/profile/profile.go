@@ -123,6 +123,7 @@ func layoutOf(spec *changefeed.Spec, ns *meta.Namespace, feeds []changefeed.Spec
 // portable returns a definition without its secrets, and without what means something only in its cluster.
 func portable(s changefeed.Spec) changefeed.Spec {
 	s.SinkURI, s.Archive = changefeed.ListedURI(s.SinkURI), changefeed.ListedURI(s.Archive)
+	s.Missed = s.OpenMissed()
 	s.MaskKey, s.FromDatabases, s.Created, s.Generation, s.GapsAccepted = nil, nil, 0, 0, 0
 	s.Revisions = nil
 	if t := s.Takeover; t != nil {

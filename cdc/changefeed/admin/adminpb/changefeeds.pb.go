@@ -106,13 +106,14 @@ type Spec struct {
 	PlainKeys      bool                   `protobuf:"varint,22,opt,name=plain_keys,json=plainKeys,proto3" json:"plain_keys,omitempty"`
 	Handover       bool                   `protobuf:"varint,23,opt,name=handover,proto3" json:"handover,omitempty"`
 	Takeover       *Takeover              `protobuf:"bytes,24,opt,name=takeover,proto3" json:"takeover,omitempty"`
-	OnGap          string                 `protobuf:"bytes,25,opt,name=on_gap,json=onGap,proto3" json:"on_gap,omitempty"` // snapshot or fail; empty: snapshot
+	OnGap          string                 `protobuf:"bytes,25,opt,name=on_gap,json=onGap,proto3" json:"on_gap,omitempty"` // snapshot or fail; empty: snapshot, but a takeover tries the log first
 	GapsAccepted   int64                  `protobuf:"varint,26,opt,name=gaps_accepted,json=gapsAccepted,proto3" json:"gaps_accepted,omitempty"`
 	OnGrowth       string                 `protobuf:"bytes,27,opt,name=on_growth,json=onGrowth,proto3" json:"on_growth,omitempty"`                                                        // keep or add; empty: nobody has chosen
 	Layout         map[string]uint32      `protobuf:"bytes,28,rep,name=layout,proto3" json:"layout,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // Create ignores it without a takeover
 	Revisions      []*Revision            `protobuf:"bytes,29,rep,name=revisions,proto3" json:"revisions,omitempty"`                                                                      // set by the server
-	AllDatabases   bool                   `protobuf:"varint,40,opt,name=all_databases,json=allDatabases,proto3" json:"all_databases,omitempty"`                                           // the cluster keeps a child changefeed for each further database
-	Parent         string                 `protobuf:"bytes,41,opt,name=parent,proto3" json:"parent,omitempty"`                                                                            // set by the server: the changefeed that this one is a child of
+	Missed         []*Missed              `protobuf:"bytes,30,rep,name=missed,proto3" json:"missed,omitempty"`
+	AllDatabases   bool                   `protobuf:"varint,40,opt,name=all_databases,json=allDatabases,proto3" json:"all_databases,omitempty"` // the cluster keeps a child changefeed for each further database
+	Parent         string                 `protobuf:"bytes,41,opt,name=parent,proto3" json:"parent,omitempty"`                                  // set by the server: the changefeed that this one is a child of
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -350,6 +351,13 @@ func (x *Spec) GetRevisions() []*Revision {
 	return nil
 }
 
+func (x *Spec) GetMissed() []*Missed {
+	if x != nil {
+		return x.Missed
+	}
+	return nil
+}
+
 func (x *Spec) GetAllDatabases() bool {
 	if x != nil {
 		return x.AllDatabases
@@ -364,6 +372,59 @@ func (x *Spec) GetParent() string {
 	return ""
 }
 
+// Missed is changefeed.Missed.
+type Missed struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	What          string                 `protobuf:"bytes,1,opt,name=what,proto3" json:"what,omitempty"`
+	Found         int64                  `protobuf:"varint,2,opt,name=found,proto3" json:"found,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Missed) Reset() {
+	*x = Missed{}
+	mi := &file_changefeeds_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Missed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Missed) ProtoMessage() {}
+
+func (x *Missed) ProtoReflect() protoreflect.Message {
+	mi := &file_changefeeds_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Missed.ProtoReflect.Descriptor instead.
+func (*Missed) Descriptor() ([]byte, []int) {
+	return file_changefeeds_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Missed) GetWhat() string {
+	if x != nil {
+		return x.What
+	}
+	return ""
+}
+
+func (x *Missed) GetFound() int64 {
+	if x != nil {
+		return x.Found
+	}
+	return 0
+}
+
 // Revision is changefeed.Revision.
 type Revision struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -375,7 +436,7 @@ type Revision struct {
 
 func (x *Revision) Reset() {
 	*x = Revision{}
-	mi := &file_changefeeds_proto_msgTypes[2]
+	mi := &file_changefeeds_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -387,7 +448,7 @@ func (x *Revision) String() string {
 func (*Revision) ProtoMessage() {}
 
 func (x *Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[2]
+	mi := &file_changefeeds_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -400,7 +461,7 @@ func (x *Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revision.ProtoReflect.Descriptor instead.
 func (*Revision) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{2}
+	return file_changefeeds_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Revision) GetGeneration() uint64 {
@@ -430,7 +491,7 @@ type Takeover struct {
 
 func (x *Takeover) Reset() {
 	*x = Takeover{}
-	mi := &file_changefeeds_proto_msgTypes[3]
+	mi := &file_changefeeds_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -442,7 +503,7 @@ func (x *Takeover) String() string {
 func (*Takeover) ProtoMessage() {}
 
 func (x *Takeover) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[3]
+	mi := &file_changefeeds_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -455,7 +516,7 @@ func (x *Takeover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Takeover.ProtoReflect.Descriptor instead.
 func (*Takeover) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{3}
+	return file_changefeeds_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Takeover) GetFounder() string {
@@ -499,7 +560,7 @@ type Mask struct {
 
 func (x *Mask) Reset() {
 	*x = Mask{}
-	mi := &file_changefeeds_proto_msgTypes[4]
+	mi := &file_changefeeds_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -511,7 +572,7 @@ func (x *Mask) String() string {
 func (*Mask) ProtoMessage() {}
 
 func (x *Mask) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[4]
+	mi := &file_changefeeds_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -524,7 +585,7 @@ func (x *Mask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mask.ProtoReflect.Descriptor instead.
 func (*Mask) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{4}
+	return file_changefeeds_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Mask) GetPath() string {
@@ -567,7 +628,7 @@ type Filter struct {
 
 func (x *Filter) Reset() {
 	*x = Filter{}
-	mi := &file_changefeeds_proto_msgTypes[5]
+	mi := &file_changefeeds_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -579,7 +640,7 @@ func (x *Filter) String() string {
 func (*Filter) ProtoMessage() {}
 
 func (x *Filter) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[5]
+	mi := &file_changefeeds_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -592,7 +653,7 @@ func (x *Filter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Filter.ProtoReflect.Descriptor instead.
 func (*Filter) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{5}
+	return file_changefeeds_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Filter) GetTables() []string {
@@ -638,7 +699,7 @@ type Changefeed struct {
 
 func (x *Changefeed) Reset() {
 	*x = Changefeed{}
-	mi := &file_changefeeds_proto_msgTypes[6]
+	mi := &file_changefeeds_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -650,7 +711,7 @@ func (x *Changefeed) String() string {
 func (*Changefeed) ProtoMessage() {}
 
 func (x *Changefeed) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[6]
+	mi := &file_changefeeds_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -663,7 +724,7 @@ func (x *Changefeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Changefeed.ProtoReflect.Descriptor instead.
 func (*Changefeed) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{6}
+	return file_changefeeds_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Changefeed) GetSpec() *Spec {
@@ -720,7 +781,7 @@ type Partition struct {
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_changefeeds_proto_msgTypes[7]
+	mi := &file_changefeeds_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -732,7 +793,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[7]
+	mi := &file_changefeeds_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -745,7 +806,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{7}
+	return file_changefeeds_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Partition) GetNumber() uint32 {
@@ -798,13 +859,14 @@ type Progress struct {
 	InSnapshot    bool                   `protobuf:"varint,17,opt,name=in_snapshot,json=inSnapshot,proto3" json:"in_snapshot,omitempty"`
 	Store         string                 `protobuf:"bytes,18,opt,name=store,proto3" json:"store,omitempty"`
 	Began         string                 `protobuf:"bytes,19,opt,name=began,proto3" json:"began,omitempty"`
+	Inherited     *Inherited             `protobuf:"bytes,20,opt,name=inherited,proto3" json:"inherited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_changefeeds_proto_msgTypes[8]
+	mi := &file_changefeeds_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -816,7 +878,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[8]
+	mi := &file_changefeeds_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -829,7 +891,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{8}
+	return file_changefeeds_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Progress) GetPosition() *Position {
@@ -965,6 +1027,114 @@ func (x *Progress) GetBegan() string {
 	return ""
 }
 
+func (x *Progress) GetInherited() *Inherited {
+	if x != nil {
+		return x.Inherited
+	}
+	return nil
+}
+
+// Inherited is changefeed.Inherited.
+type Inherited struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cluster       string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Turn          uint64                 `protobuf:"varint,2,opt,name=turn,proto3" json:"turn,omitempty"`
+	Partition     uint32                 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
+	After         *Position              `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`
+	History       uint64                 `protobuf:"fixed64,5,opt,name=history,proto3" json:"history,omitempty"`
+	Next          *Position              `protobuf:"bytes,6,opt,name=next,proto3" json:"next,omitempty"`
+	Begun         uint32                 `protobuf:"varint,7,opt,name=begun,proto3" json:"begun,omitempty"`
+	Time          int64                  `protobuf:"varint,8,opt,name=time,proto3" json:"time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Inherited) Reset() {
+	*x = Inherited{}
+	mi := &file_changefeeds_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Inherited) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Inherited) ProtoMessage() {}
+
+func (x *Inherited) ProtoReflect() protoreflect.Message {
+	mi := &file_changefeeds_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Inherited.ProtoReflect.Descriptor instead.
+func (*Inherited) Descriptor() ([]byte, []int) {
+	return file_changefeeds_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Inherited) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *Inherited) GetTurn() uint64 {
+	if x != nil {
+		return x.Turn
+	}
+	return 0
+}
+
+func (x *Inherited) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *Inherited) GetAfter() *Position {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+func (x *Inherited) GetHistory() uint64 {
+	if x != nil {
+		return x.History
+	}
+	return 0
+}
+
+func (x *Inherited) GetNext() *Position {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+func (x *Inherited) GetBegun() uint32 {
+	if x != nil {
+		return x.Begun
+	}
+	return 0
+}
+
+func (x *Inherited) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
 // Gap is changefeed.Gap.
 type Gap struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -982,7 +1152,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_changefeeds_proto_msgTypes[9]
+	mi := &file_changefeeds_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -994,7 +1164,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[9]
+	mi := &file_changefeeds_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1007,7 +1177,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{9}
+	return file_changefeeds_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Gap) GetAfter() *Position {
@@ -1079,7 +1249,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_changefeeds_proto_msgTypes[10]
+	mi := &file_changefeeds_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1091,7 +1261,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[10]
+	mi := &file_changefeeds_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1104,7 +1274,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{10}
+	return file_changefeeds_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Trouble) GetStage() string {
@@ -1167,7 +1337,7 @@ type Figures struct {
 
 func (x *Figures) Reset() {
 	*x = Figures{}
-	mi := &file_changefeeds_proto_msgTypes[11]
+	mi := &file_changefeeds_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1179,7 +1349,7 @@ func (x *Figures) String() string {
 func (*Figures) ProtoMessage() {}
 
 func (x *Figures) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[11]
+	mi := &file_changefeeds_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1192,7 +1362,7 @@ func (x *Figures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figures.ProtoReflect.Descriptor instead.
 func (*Figures) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{11}
+	return file_changefeeds_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Figures) GetLagEntries() uint64 {
@@ -1323,7 +1493,7 @@ type CreateRequest struct {
 
 func (x *CreateRequest) Reset() {
 	*x = CreateRequest{}
-	mi := &file_changefeeds_proto_msgTypes[12]
+	mi := &file_changefeeds_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1335,7 +1505,7 @@ func (x *CreateRequest) String() string {
 func (*CreateRequest) ProtoMessage() {}
 
 func (x *CreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[12]
+	mi := &file_changefeeds_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1348,7 +1518,7 @@ func (x *CreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateRequest.ProtoReflect.Descriptor instead.
 func (*CreateRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{12}
+	return file_changefeeds_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CreateRequest) GetSpec() *Spec {
@@ -1384,13 +1554,14 @@ type UpdateRequest struct {
 	OnGap         *string `protobuf:"bytes,15,opt,name=on_gap,json=onGap,proto3,oneof" json:"on_gap,omitempty"`                 // likewise
 	GapsAccepted  int64   `protobuf:"varint,16,opt,name=gaps_accepted,json=gapsAccepted,proto3" json:"gaps_accepted,omitempty"` // likewise; accepts the gaps that were found up to this time
 	OnGrowth      *string `protobuf:"bytes,17,opt,name=on_growth,json=onGrowth,proto3,oneof" json:"on_growth,omitempty"`        // likewise
+	Missed        string  `protobuf:"bytes,18,opt,name=missed,proto3" json:"missed,omitempty"`                                  // likewise; records a gap with this description, unless it is on record
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UpdateRequest) Reset() {
 	*x = UpdateRequest{}
-	mi := &file_changefeeds_proto_msgTypes[13]
+	mi := &file_changefeeds_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1402,7 +1573,7 @@ func (x *UpdateRequest) String() string {
 func (*UpdateRequest) ProtoMessage() {}
 
 func (x *UpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[13]
+	mi := &file_changefeeds_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1415,7 +1586,7 @@ func (x *UpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRequest.ProtoReflect.Descriptor instead.
 func (*UpdateRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{13}
+	return file_changefeeds_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *UpdateRequest) GetId() string {
@@ -1544,6 +1715,13 @@ func (x *UpdateRequest) GetOnGrowth() string {
 	return ""
 }
 
+func (x *UpdateRequest) GetMissed() string {
+	if x != nil {
+		return x.Missed
+	}
+	return ""
+}
+
 type PauseRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1554,7 +1732,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_changefeeds_proto_msgTypes[14]
+	mi := &file_changefeeds_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1566,7 +1744,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[14]
+	mi := &file_changefeeds_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1579,7 +1757,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{14}
+	return file_changefeeds_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PauseRequest) GetId() string {
@@ -1606,7 +1784,7 @@ type ResumeRequest struct {
 
 func (x *ResumeRequest) Reset() {
 	*x = ResumeRequest{}
-	mi := &file_changefeeds_proto_msgTypes[15]
+	mi := &file_changefeeds_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1618,7 +1796,7 @@ func (x *ResumeRequest) String() string {
 func (*ResumeRequest) ProtoMessage() {}
 
 func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[15]
+	mi := &file_changefeeds_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1631,7 +1809,7 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{15}
+	return file_changefeeds_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ResumeRequest) GetId() string {
@@ -1657,7 +1835,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_changefeeds_proto_msgTypes[16]
+	mi := &file_changefeeds_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1669,7 +1847,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[16]
+	mi := &file_changefeeds_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1682,7 +1860,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{16}
+	return file_changefeeds_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RemoveRequest) GetId() string {
@@ -1700,7 +1878,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_changefeeds_proto_msgTypes[17]
+	mi := &file_changefeeds_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1712,7 +1890,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[17]
+	mi := &file_changefeeds_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1725,7 +1903,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{17}
+	return file_changefeeds_proto_rawDescGZIP(), []int{19}
 }
 
 type ListRequest struct {
@@ -1737,7 +1915,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_changefeeds_proto_msgTypes[18]
+	mi := &file_changefeeds_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1749,7 +1927,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[18]
+	mi := &file_changefeeds_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1762,7 +1940,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{18}
+	return file_changefeeds_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListRequest) GetNamespace() string {
@@ -1781,7 +1959,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_changefeeds_proto_msgTypes[19]
+	mi := &file_changefeeds_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1793,7 +1971,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[19]
+	mi := &file_changefeeds_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1806,7 +1984,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{19}
+	return file_changefeeds_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListResponse) GetChangefeeds() []*Changefeed {
@@ -1825,7 +2003,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_changefeeds_proto_msgTypes[20]
+	mi := &file_changefeeds_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1837,7 +2015,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[20]
+	mi := &file_changefeeds_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1850,7 +2028,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{20}
+	return file_changefeeds_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GetRequest) GetId() string {
@@ -1875,7 +2053,7 @@ type SetCheckpointRequest struct {
 
 func (x *SetCheckpointRequest) Reset() {
 	*x = SetCheckpointRequest{}
-	mi := &file_changefeeds_proto_msgTypes[21]
+	mi := &file_changefeeds_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1887,7 +2065,7 @@ func (x *SetCheckpointRequest) String() string {
 func (*SetCheckpointRequest) ProtoMessage() {}
 
 func (x *SetCheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_changefeeds_proto_msgTypes[21]
+	mi := &file_changefeeds_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1900,7 +2078,7 @@ func (x *SetCheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCheckpointRequest.ProtoReflect.Descriptor instead.
 func (*SetCheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_changefeeds_proto_rawDescGZIP(), []int{21}
+	return file_changefeeds_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SetCheckpointRequest) GetId() string {
@@ -1938,7 +2116,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\x11changefeeds.proto\x12\x13zankv.changefeed.v1\"4\n" +
 	"\bPosition\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\xa2\b\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\xd7\b\n" +
 	"\x04Spec\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x19\n" +
@@ -1972,12 +2150,16 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\rgaps_accepted\x18\x1a \x01(\x03R\fgapsAccepted\x12\x1b\n" +
 	"\ton_growth\x18\x1b \x01(\tR\bonGrowth\x12=\n" +
 	"\x06layout\x18\x1c \x03(\v2%.zankv.changefeed.v1.Spec.LayoutEntryR\x06layout\x12;\n" +
-	"\trevisions\x18\x1d \x03(\v2\x1d.zankv.changefeed.v1.RevisionR\trevisions\x12#\n" +
+	"\trevisions\x18\x1d \x03(\v2\x1d.zankv.changefeed.v1.RevisionR\trevisions\x123\n" +
+	"\x06missed\x18\x1e \x03(\v2\x1b.zankv.changefeed.v1.MissedR\x06missed\x12#\n" +
 	"\rall_databases\x18( \x01(\bR\fallDatabases\x12\x16\n" +
 	"\x06parent\x18) \x01(\tR\x06parent\x1a9\n" +
 	"\vLayoutEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"_\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"2\n" +
+	"\x06Missed\x12\x12\n" +
+	"\x04what\x18\x01 \x01(\tR\x04what\x12\x14\n" +
+	"\x05found\x18\x02 \x01(\x03R\x05found\"_\n" +
 	"\bRevision\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
@@ -2020,7 +2202,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\bprogress\x18\x02 \x01(\v2\x1d.zankv.changefeed.v1.ProgressR\bprogress\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\x12\x1f\n" +
 	"\vowner_epoch\x18\x04 \x01(\x04R\n" +
-	"ownerEpoch\"\xe7\x04\n" +
+	"ownerEpoch\"\xa5\x05\n" +
 	"\bProgress\x129\n" +
 	"\bposition\x18\x01 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\bposition\x12\x14\n" +
 	"\x05chain\x18\x02 \x01(\fR\x05chain\x12\x12\n" +
@@ -2044,7 +2226,17 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\vin_snapshot\x18\x11 \x01(\bR\n" +
 	"inSnapshot\x12\x14\n" +
 	"\x05store\x18\x12 \x01(\tR\x05store\x12\x14\n" +
-	"\x05began\x18\x13 \x01(\tR\x05began\"\x99\x02\n" +
+	"\x05began\x18\x13 \x01(\tR\x05began\x12<\n" +
+	"\tinherited\x18\x14 \x01(\v2\x1e.zankv.changefeed.v1.InheritedR\tinherited\"\x83\x02\n" +
+	"\tInherited\x12\x18\n" +
+	"\acluster\x18\x01 \x01(\tR\acluster\x12\x12\n" +
+	"\x04turn\x18\x02 \x01(\x04R\x04turn\x12\x1c\n" +
+	"\tpartition\x18\x03 \x01(\rR\tpartition\x123\n" +
+	"\x05after\x18\x04 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\x05after\x12\x18\n" +
+	"\ahistory\x18\x05 \x01(\x06R\ahistory\x121\n" +
+	"\x04next\x18\x06 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\x04next\x12\x14\n" +
+	"\x05begun\x18\a \x01(\rR\x05begun\x12\x12\n" +
+	"\x04time\x18\b \x01(\x03R\x04time\"\x99\x02\n" +
 	"\x03Gap\x123\n" +
 	"\x05after\x18\x01 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\x05after\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x03R\x04from\x127\n" +
@@ -2084,7 +2276,7 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\x0eheadroom_bytes\x18\x10 \x01(\x03R\rheadroomBytes\x12,\n" +
 	"\x12round_trip_seconds\x18\x11 \x01(\x01R\x10roundTripSeconds\">\n" +
 	"\rCreateRequest\x12-\n" +
-	"\x04spec\x18\x01 \x01(\v2\x19.zankv.changefeed.v1.SpecR\x04spec\"\xf8\x05\n" +
+	"\x04spec\x18\x01 \x01(\v2\x19.zankv.changefeed.v1.SpecR\x04spec\"\x90\x06\n" +
 	"\rUpdateRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\bsink_uri\x18\x02 \x01(\tH\x00R\asinkUri\x88\x01\x01\x12\x17\n" +
@@ -2107,7 +2299,8 @@ const file_changefeeds_proto_rawDesc = "" +
 	"R\bhandover\x88\x01\x01\x12\x1a\n" +
 	"\x06on_gap\x18\x0f \x01(\tH\vR\x05onGap\x88\x01\x01\x12#\n" +
 	"\rgaps_accepted\x18\x10 \x01(\x03R\fgapsAccepted\x12 \n" +
-	"\ton_growth\x18\x11 \x01(\tH\fR\bonGrowth\x88\x01\x01B\v\n" +
+	"\ton_growth\x18\x11 \x01(\tH\fR\bonGrowth\x88\x01\x01\x12\x16\n" +
+	"\x06missed\x18\x12 \x01(\tR\x06missedB\v\n" +
 	"\t_sink_uriB\a\n" +
 	"\x05_fromB\x05\n" +
 	"\x03_toB\t\n" +
@@ -2174,77 +2367,83 @@ func file_changefeeds_proto_rawDescGZIP() []byte {
 	return file_changefeeds_proto_rawDescData
 }
 
-var file_changefeeds_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_changefeeds_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_changefeeds_proto_goTypes = []any{
 	(*Position)(nil),             // 0: zankv.changefeed.v1.Position
 	(*Spec)(nil),                 // 1: zankv.changefeed.v1.Spec
-	(*Revision)(nil),             // 2: zankv.changefeed.v1.Revision
-	(*Takeover)(nil),             // 3: zankv.changefeed.v1.Takeover
-	(*Mask)(nil),                 // 4: zankv.changefeed.v1.Mask
-	(*Filter)(nil),               // 5: zankv.changefeed.v1.Filter
-	(*Changefeed)(nil),           // 6: zankv.changefeed.v1.Changefeed
-	(*Partition)(nil),            // 7: zankv.changefeed.v1.Partition
-	(*Progress)(nil),             // 8: zankv.changefeed.v1.Progress
-	(*Gap)(nil),                  // 9: zankv.changefeed.v1.Gap
-	(*Trouble)(nil),              // 10: zankv.changefeed.v1.Trouble
-	(*Figures)(nil),              // 11: zankv.changefeed.v1.Figures
-	(*CreateRequest)(nil),        // 12: zankv.changefeed.v1.CreateRequest
-	(*UpdateRequest)(nil),        // 13: zankv.changefeed.v1.UpdateRequest
-	(*PauseRequest)(nil),         // 14: zankv.changefeed.v1.PauseRequest
-	(*ResumeRequest)(nil),        // 15: zankv.changefeed.v1.ResumeRequest
-	(*RemoveRequest)(nil),        // 16: zankv.changefeed.v1.RemoveRequest
-	(*RemoveResponse)(nil),       // 17: zankv.changefeed.v1.RemoveResponse
-	(*ListRequest)(nil),          // 18: zankv.changefeed.v1.ListRequest
-	(*ListResponse)(nil),         // 19: zankv.changefeed.v1.ListResponse
-	(*GetRequest)(nil),           // 20: zankv.changefeed.v1.GetRequest
-	(*SetCheckpointRequest)(nil), // 21: zankv.changefeed.v1.SetCheckpointRequest
-	nil,                          // 22: zankv.changefeed.v1.Spec.LayoutEntry
-	nil,                          // 23: zankv.changefeed.v1.Takeover.AfterEntry
-	nil,                          // 24: zankv.changefeed.v1.Takeover.OpenedEntry
+	(*Missed)(nil),               // 2: zankv.changefeed.v1.Missed
+	(*Revision)(nil),             // 3: zankv.changefeed.v1.Revision
+	(*Takeover)(nil),             // 4: zankv.changefeed.v1.Takeover
+	(*Mask)(nil),                 // 5: zankv.changefeed.v1.Mask
+	(*Filter)(nil),               // 6: zankv.changefeed.v1.Filter
+	(*Changefeed)(nil),           // 7: zankv.changefeed.v1.Changefeed
+	(*Partition)(nil),            // 8: zankv.changefeed.v1.Partition
+	(*Progress)(nil),             // 9: zankv.changefeed.v1.Progress
+	(*Inherited)(nil),            // 10: zankv.changefeed.v1.Inherited
+	(*Gap)(nil),                  // 11: zankv.changefeed.v1.Gap
+	(*Trouble)(nil),              // 12: zankv.changefeed.v1.Trouble
+	(*Figures)(nil),              // 13: zankv.changefeed.v1.Figures
+	(*CreateRequest)(nil),        // 14: zankv.changefeed.v1.CreateRequest
+	(*UpdateRequest)(nil),        // 15: zankv.changefeed.v1.UpdateRequest
+	(*PauseRequest)(nil),         // 16: zankv.changefeed.v1.PauseRequest
+	(*ResumeRequest)(nil),        // 17: zankv.changefeed.v1.ResumeRequest
+	(*RemoveRequest)(nil),        // 18: zankv.changefeed.v1.RemoveRequest
+	(*RemoveResponse)(nil),       // 19: zankv.changefeed.v1.RemoveResponse
+	(*ListRequest)(nil),          // 20: zankv.changefeed.v1.ListRequest
+	(*ListResponse)(nil),         // 21: zankv.changefeed.v1.ListResponse
+	(*GetRequest)(nil),           // 22: zankv.changefeed.v1.GetRequest
+	(*SetCheckpointRequest)(nil), // 23: zankv.changefeed.v1.SetCheckpointRequest
+	nil,                          // 24: zankv.changefeed.v1.Spec.LayoutEntry
+	nil,                          // 25: zankv.changefeed.v1.Takeover.AfterEntry
+	nil,                          // 26: zankv.changefeed.v1.Takeover.OpenedEntry
 }
 var file_changefeeds_proto_depIdxs = []int32{
-	5,  // 0: zankv.changefeed.v1.Spec.filter:type_name -> zankv.changefeed.v1.Filter
-	4,  // 1: zankv.changefeed.v1.Spec.masks:type_name -> zankv.changefeed.v1.Mask
-	3,  // 2: zankv.changefeed.v1.Spec.takeover:type_name -> zankv.changefeed.v1.Takeover
-	22, // 3: zankv.changefeed.v1.Spec.layout:type_name -> zankv.changefeed.v1.Spec.LayoutEntry
-	2,  // 4: zankv.changefeed.v1.Spec.revisions:type_name -> zankv.changefeed.v1.Revision
-	5,  // 5: zankv.changefeed.v1.Revision.before:type_name -> zankv.changefeed.v1.Filter
-	23, // 6: zankv.changefeed.v1.Takeover.after:type_name -> zankv.changefeed.v1.Takeover.AfterEntry
-	24, // 7: zankv.changefeed.v1.Takeover.opened:type_name -> zankv.changefeed.v1.Takeover.OpenedEntry
-	1,  // 8: zankv.changefeed.v1.Changefeed.spec:type_name -> zankv.changefeed.v1.Spec
-	7,  // 9: zankv.changefeed.v1.Changefeed.begun:type_name -> zankv.changefeed.v1.Partition
-	8,  // 10: zankv.changefeed.v1.Partition.progress:type_name -> zankv.changefeed.v1.Progress
-	0,  // 11: zankv.changefeed.v1.Progress.position:type_name -> zankv.changefeed.v1.Position
-	10, // 12: zankv.changefeed.v1.Progress.trouble:type_name -> zankv.changefeed.v1.Trouble
-	11, // 13: zankv.changefeed.v1.Progress.figures:type_name -> zankv.changefeed.v1.Figures
-	9,  // 14: zankv.changefeed.v1.Progress.gap:type_name -> zankv.changefeed.v1.Gap
-	0,  // 15: zankv.changefeed.v1.Gap.after:type_name -> zankv.changefeed.v1.Position
-	0,  // 16: zankv.changefeed.v1.Gap.through:type_name -> zankv.changefeed.v1.Position
-	0,  // 17: zankv.changefeed.v1.Gap.last_after:type_name -> zankv.changefeed.v1.Position
-	1,  // 18: zankv.changefeed.v1.CreateRequest.spec:type_name -> zankv.changefeed.v1.Spec
-	5,  // 19: zankv.changefeed.v1.UpdateRequest.filter:type_name -> zankv.changefeed.v1.Filter
-	6,  // 20: zankv.changefeed.v1.ListResponse.changefeeds:type_name -> zankv.changefeed.v1.Changefeed
-	12, // 21: zankv.changefeed.v1.Changefeeds.Create:input_type -> zankv.changefeed.v1.CreateRequest
-	13, // 22: zankv.changefeed.v1.Changefeeds.Update:input_type -> zankv.changefeed.v1.UpdateRequest
-	14, // 23: zankv.changefeed.v1.Changefeeds.Pause:input_type -> zankv.changefeed.v1.PauseRequest
-	15, // 24: zankv.changefeed.v1.Changefeeds.Resume:input_type -> zankv.changefeed.v1.ResumeRequest
-	16, // 25: zankv.changefeed.v1.Changefeeds.Remove:input_type -> zankv.changefeed.v1.RemoveRequest
-	18, // 26: zankv.changefeed.v1.Changefeeds.List:input_type -> zankv.changefeed.v1.ListRequest
-	20, // 27: zankv.changefeed.v1.Changefeeds.Get:input_type -> zankv.changefeed.v1.GetRequest
-	21, // 28: zankv.changefeed.v1.Changefeeds.SetCheckpoint:input_type -> zankv.changefeed.v1.SetCheckpointRequest
-	6,  // 29: zankv.changefeed.v1.Changefeeds.Create:output_type -> zankv.changefeed.v1.Changefeed
-	6,  // 30: zankv.changefeed.v1.Changefeeds.Update:output_type -> zankv.changefeed.v1.Changefeed
-	6,  // 31: zankv.changefeed.v1.Changefeeds.Pause:output_type -> zankv.changefeed.v1.Changefeed
-	6,  // 32: zankv.changefeed.v1.Changefeeds.Resume:output_type -> zankv.changefeed.v1.Changefeed
-	17, // 33: zankv.changefeed.v1.Changefeeds.Remove:output_type -> zankv.changefeed.v1.RemoveResponse
-	19, // 34: zankv.changefeed.v1.Changefeeds.List:output_type -> zankv.changefeed.v1.ListResponse
-	6,  // 35: zankv.changefeed.v1.Changefeeds.Get:output_type -> zankv.changefeed.v1.Changefeed
-	6,  // 36: zankv.changefeed.v1.Changefeeds.SetCheckpoint:output_type -> zankv.changefeed.v1.Changefeed
-	29, // [29:37] is the sub-list for method output_type
-	21, // [21:29] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	6,  // 0: zankv.changefeed.v1.Spec.filter:type_name -> zankv.changefeed.v1.Filter
+	5,  // 1: zankv.changefeed.v1.Spec.masks:type_name -> zankv.changefeed.v1.Mask
+	4,  // 2: zankv.changefeed.v1.Spec.takeover:type_name -> zankv.changefeed.v1.Takeover
+	24, // 3: zankv.changefeed.v1.Spec.layout:type_name -> zankv.changefeed.v1.Spec.LayoutEntry
+	3,  // 4: zankv.changefeed.v1.Spec.revisions:type_name -> zankv.changefeed.v1.Revision
+	2,  // 5: zankv.changefeed.v1.Spec.missed:type_name -> zankv.changefeed.v1.Missed
+	6,  // 6: zankv.changefeed.v1.Revision.before:type_name -> zankv.changefeed.v1.Filter
+	25, // 7: zankv.changefeed.v1.Takeover.after:type_name -> zankv.changefeed.v1.Takeover.AfterEntry
+	26, // 8: zankv.changefeed.v1.Takeover.opened:type_name -> zankv.changefeed.v1.Takeover.OpenedEntry
+	1,  // 9: zankv.changefeed.v1.Changefeed.spec:type_name -> zankv.changefeed.v1.Spec
+	8,  // 10: zankv.changefeed.v1.Changefeed.begun:type_name -> zankv.changefeed.v1.Partition
+	9,  // 11: zankv.changefeed.v1.Partition.progress:type_name -> zankv.changefeed.v1.Progress
+	0,  // 12: zankv.changefeed.v1.Progress.position:type_name -> zankv.changefeed.v1.Position
+	12, // 13: zankv.changefeed.v1.Progress.trouble:type_name -> zankv.changefeed.v1.Trouble
+	13, // 14: zankv.changefeed.v1.Progress.figures:type_name -> zankv.changefeed.v1.Figures
+	11, // 15: zankv.changefeed.v1.Progress.gap:type_name -> zankv.changefeed.v1.Gap
+	10, // 16: zankv.changefeed.v1.Progress.inherited:type_name -> zankv.changefeed.v1.Inherited
+	0,  // 17: zankv.changefeed.v1.Inherited.after:type_name -> zankv.changefeed.v1.Position
+	0,  // 18: zankv.changefeed.v1.Inherited.next:type_name -> zankv.changefeed.v1.Position
+	0,  // 19: zankv.changefeed.v1.Gap.after:type_name -> zankv.changefeed.v1.Position
+	0,  // 20: zankv.changefeed.v1.Gap.through:type_name -> zankv.changefeed.v1.Position
+	0,  // 21: zankv.changefeed.v1.Gap.last_after:type_name -> zankv.changefeed.v1.Position
+	1,  // 22: zankv.changefeed.v1.CreateRequest.spec:type_name -> zankv.changefeed.v1.Spec
+	6,  // 23: zankv.changefeed.v1.UpdateRequest.filter:type_name -> zankv.changefeed.v1.Filter
+	7,  // 24: zankv.changefeed.v1.ListResponse.changefeeds:type_name -> zankv.changefeed.v1.Changefeed
+	14, // 25: zankv.changefeed.v1.Changefeeds.Create:input_type -> zankv.changefeed.v1.CreateRequest
+	15, // 26: zankv.changefeed.v1.Changefeeds.Update:input_type -> zankv.changefeed.v1.UpdateRequest
+	16, // 27: zankv.changefeed.v1.Changefeeds.Pause:input_type -> zankv.changefeed.v1.PauseRequest
+	17, // 28: zankv.changefeed.v1.Changefeeds.Resume:input_type -> zankv.changefeed.v1.ResumeRequest
+	18, // 29: zankv.changefeed.v1.Changefeeds.Remove:input_type -> zankv.changefeed.v1.RemoveRequest
+	20, // 30: zankv.changefeed.v1.Changefeeds.List:input_type -> zankv.changefeed.v1.ListRequest
+	22, // 31: zankv.changefeed.v1.Changefeeds.Get:input_type -> zankv.changefeed.v1.GetRequest
+	23, // 32: zankv.changefeed.v1.Changefeeds.SetCheckpoint:input_type -> zankv.changefeed.v1.SetCheckpointRequest
+	7,  // 33: zankv.changefeed.v1.Changefeeds.Create:output_type -> zankv.changefeed.v1.Changefeed
+	7,  // 34: zankv.changefeed.v1.Changefeeds.Update:output_type -> zankv.changefeed.v1.Changefeed
+	7,  // 35: zankv.changefeed.v1.Changefeeds.Pause:output_type -> zankv.changefeed.v1.Changefeed
+	7,  // 36: zankv.changefeed.v1.Changefeeds.Resume:output_type -> zankv.changefeed.v1.Changefeed
+	19, // 37: zankv.changefeed.v1.Changefeeds.Remove:output_type -> zankv.changefeed.v1.RemoveResponse
+	21, // 38: zankv.changefeed.v1.Changefeeds.List:output_type -> zankv.changefeed.v1.ListResponse
+	7,  // 39: zankv.changefeed.v1.Changefeeds.Get:output_type -> zankv.changefeed.v1.Changefeed
+	7,  // 40: zankv.changefeed.v1.Changefeeds.SetCheckpoint:output_type -> zankv.changefeed.v1.Changefeed
+	33, // [33:41] is the sub-list for method output_type
+	25, // [25:33] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_changefeeds_proto_init() }
@@ -2252,14 +2451,14 @@ func file_changefeeds_proto_init() {
 	if File_changefeeds_proto != nil {
 		return
 	}
-	file_changefeeds_proto_msgTypes[13].OneofWrappers = []any{}
+	file_changefeeds_proto_msgTypes[15].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_changefeeds_proto_rawDesc), len(file_changefeeds_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   25,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

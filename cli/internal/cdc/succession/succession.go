@@ -109,7 +109,7 @@ func (m *Move) sharesTopic(other *changefeed.Spec) bool {
 // Seamless reports whether the successor begins with the first change after its cluster's opening. Hashes would change
 // with the key, which never leaves its cluster.
 func (m *Move) Seamless() bool {
-	return m.Drained && (m.Spec.Handover || m.Spec.NeedsEveryChange()) && !m.Spec.HashesValues()
+	return m.Drained && (m.Spec.Handover || m.Spec.ContinuesFromLog()) && !m.Spec.HashesValues()
 }
 
 // Successor returns the definition that continues the stream. opened has the positions at which its cluster

@@ -43,15 +43,19 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-func TestOnlyDrainedHandoverDoesWithoutSnapshot(t *testing.T) {
+func TestWhichSuccessorsBeginAtTheOpening(t *testing.T) {
 	opened := map[string][]string{"default": {"2-5", "2-7"}, "default_db1": {"2-1", "2-2"}, "other": {"1-1"}}
 	for want, all := range map[string][]Move{
-		"map[default:0=2-5,1=2-7]": {{Drained: true, Spec: changefeed.Spec{Handover: true}}},
+		"map[default:0=2-5,1=2-7]": {
+			{Drained: true}, {Drained: true, Spec: changefeed.Spec{OnGap: changefeed.GapFail}},
+			{Drained: true, Spec: changefeed.Spec{Handover: true, OnGap: changefeed.GapSnapshot}},
+		},
 		"map[default:0=2-5,1=2-7 default_db1:0=2-1,1=2-2]": {
 			{Drained: true, Spec: changefeed.Spec{Handover: true, AllDatabases: true}},
 		},
 		"map[]": {
-			{Drained: true}, {Spec: changefeed.Spec{Handover: true}},
+			{Drained: true, Spec: changefeed.Spec{OnGap: changefeed.GapSnapshot}},
+			{Drained: true, Spec: changefeed.Spec{Records: changefeed.States}}, {Spec: changefeed.Spec{Handover: true}},
 			{Drained: true, Spec: changefeed.Spec{Handover: true, Masks: []changefeed.Mask{{}}}},
 		},
 	} {

@@ -225,6 +225,10 @@ func (p *planned) takeOver(ctx context.Context) (string, error) {
 			all = append(all, m)
 		}
 	}
+	err := eachMove(all, p.From, func(m *succession.Move, from *admin.Client) error { return m.KeepGaps(ctx, from) })
+	if err != nil {
+		return "", err
+	}
 	said, err := takeOver(ctx, p.run, all, texts(r.b.since()))
 	if err != nil {
 		return "", err
@@ -268,6 +272,7 @@ func takeOver(ctx context.Context, r *run, moves []succession.Move, opened map[s
 			fmt.Sprintf("see zankv-cdc changefeed query --nodes %s -c %s", r.To, m.Spec.ID),
 			"%s doesn't continue its topic: %s", r.link.To.ID, why)
 	})
+	gapped, unread := nameGaps(ctx, r, moves)
 	var all, said []string
 	for _, m := range moves {
 		if existed, _ := earlier.Load(m.Spec.ID); existed == true {
@@ -278,9 +283,11 @@ func takeOver(ctx context.Context, r *run, moves []succession.Move, opened map[s
 		switch {
 		case m.Spec.Paused:
 			how = "paused"
+		case gapped[m.Spec.ID]:
+			how = "with a gap"
 		case m.Seamless():
 			how = "with the next change"
-		case m.Spec.NeedsEveryChange():
+		case m.Spec.ContinuesFromLog():
 			how = "with the first change that its topic lacks"
 		}
 		all = append(all, fmt.Sprintf("%s (%s)", m.Spec.ID, how))
@@ -288,5 +295,5 @@ func takeOver(ctx context.Context, r *run, moves []succession.Move, opened map[s
 	if len(all) > 0 {
 		said = slices.Insert(said, 0, r.link.To.ID+" continues "+strings.Join(all, ", "))
 	}
-	return cmp.Or(strings.Join(said, "; "), "there is none"), err
+	return cmp.Or(strings.Join(said, "; "), "there is none"), cmp.Or(err, unread)
 }

@@ -72,7 +72,7 @@ func (sv *Service) standings() map[string]standing {
 		for number := range f.Spec.Partitions(partitions) {
 			state, trouble := worker.Standing(f, number, now)
 			s.states[state]++
-			if f.Spec.OpenGap(new(f.Progress[number])) != nil {
+			if f.OpenGap(number) != nil {
 				s.gaps++
 			}
 			if trouble != nil && trouble.Code == changefeed.CodeNoOwner {
