@@ -29,6 +29,7 @@ type delivery struct {
 	due       []*forecast.Effect
 	deadlines deadlines
 	diverging int // keys that the links won't make equal
+	gaps      *feedGaps
 }
 
 func (d *delivery) close() {
@@ -57,6 +58,12 @@ func (d *delivery) examine(ctx context.Context, b *backlog) (err error) {
 		return err
 	}
 	if err := d.nameDelivered(ctx, d.database, d.since); err != nil {
+		return err
+	}
+	if d.gaps, err = openFeedGaps(ctx, d.run, d.link, d.database); err != nil {
+		return err
+	}
+	if err := d.gaps.noteConflicts(ctx, d.since); err != nil {
 		return err
 	}
 	if !d.Switch.DryRun { // if B has forgotten A, it may drop the tombstones that make A's writes void
@@ -110,6 +117,7 @@ func (d *delivery) foresee(ctx context.Context, keys [][]byte) error {
 		slices.SortFunc(all, func(a, b *forecast.Effect) int { return bytes.Compare(a.Key, b.Key) })
 		holds := false
 		for _, e := range all {
+			d.gaps.noteEffect(e, d.keeps(e) || e.Deadline != 0 && e.Deadline < time.Now().UnixMilli())
 			if e.Diverges && !d.keeps(e) {
 				d.diverging++
 			}
@@ -215,6 +223,7 @@ func (d *delivery) prepare(ctx context.Context, last bool) error {
 			kept = append(kept, e)
 		case e.Deadline != 0 && e.Deadline < now && !last:
 			expired = append(expired, e)
+			d.gaps.noteEffect(e, true) // it may have expired since the forecast
 		default:
 			delivered = append(delivered, e)
 		}
@@ -222,6 +231,9 @@ func (d *delivery) prepare(ctx context.Context, last bool) error {
 	d.due = nil
 	d.deadlines.add(delivered, now)
 	if err := d.saveB(ctx, delivered); err != nil {
+		return err
+	}
+	if err := d.gaps.record(ctx); err != nil {
 		return err
 	}
 	if err := d.keep(ctx, kept); err != nil {

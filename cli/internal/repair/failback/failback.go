@@ -12,6 +12,7 @@
 //  2. B's content of each key that changes is on disk first. No file of another run is replaced.
 //  3. It never forgets a cluster or deletes a topic, and discards a restored cluster only on request.
 //  4. A dry run changes nothing, neither in the clusters nor on disk.
+//  5. Before it makes an unsent write void, each changefeed that will miss that write has a gap on record.
 package failback
 
 import (
@@ -88,6 +89,8 @@ type run struct {
 	othersOpen bool
 	// linking says that the run has resumed the links, and linked that both have caught up.
 	linking, linked bool
+	// gaps are those that the run has dealt with, by changefeed and description.
+	gaps map[[2]string]bool
 
 	step         string
 	number, last int
@@ -101,7 +104,7 @@ type step struct {
 // Run carries out the remaining steps of a failback. nil promises that A was read as the primary. With Standby it
 // promises that both links run, and that all keys were found equal.
 func Run(ctx context.Context, o Options) error {
-	r := &run{Options: o, opened: map[string]int64{}}
+	r := &run{Options: o, opened: map[string]int64{}, gaps: map[[2]string]bool{}}
 	r.Switch.Say = func(l switchover.Line) { o.Say(Line{Line: l}) }
 	roles, err := readRoles(ctx, r)
 	if err != nil {

@@ -71,6 +71,9 @@ func (s *saving) save(ctx context.Context) (string, error) {
 		}
 		return text, taken.resume(ctx)
 	}
+	if s.Switch.DryRun {
+		err = cmp.Or(err, s.recordGaps(ctx))
+	}
 	return text, cmp.Or(s.saveIfUnheld(ctx), err)
 }
 
@@ -198,6 +201,15 @@ func (s *saving) prepare(ctx context.Context) error {
 			}
 		}
 		if err := s.keyQuestions().err(); err != nil {
+			return err
+		}
+	}
+	return s.recordGaps(ctx)
+}
+
+func (s *saving) recordGaps(ctx context.Context) error {
+	for _, d := range s.deliveries {
+		if err := d.gaps.record(ctx); err != nil {
 			return err
 		}
 	}

@@ -75,6 +75,10 @@ func (s *settling) settleDatabase(ctx context.Context, d *database) (open []*pla
 	if err != nil {
 		return nil, err
 	}
+	// Clients have written since the forecast, so the links may have refused more than it showed.
+	if err := recordRefused(ctx, s.run, d); err != nil {
+		return nil, err
+	}
 	prefer := map[string]string{s.a.ID: "A", Newest: Newest}[s.Diverged]
 	rules, err := plan.ParseRules([]string{cmp.Or(prefer, "B")})
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/conflict"
 )
 
 // Effect is what delivery would do to one key. "Clients" are those of the target.
@@ -31,6 +32,25 @@ type Effect struct {
 	Deadline int64
 	// Last is the time (ns) of the source's last unsent write, or 0. Read is that of the target's last write.
 	Last, Read int64
+	// Writes are the source's unsent writes. A full sync has none.
+	Writes []Write
+}
+
+// Write is one mutation in the source's log.
+type Write struct {
+	Op event.Op
+	// Void: the target's log won't get it, or only a part of it.
+	Void      bool
+	Partition uint32
+	Position  event.Position
+	Time      int64 // of its version, in ns
+}
+
+// Voids reports whether the decision on a register keeps a write, or a part of it, out of the target's log. A write
+// of content arrives even if the target keeps its own expiry.
+func Voids(op event.Op, register conflict.Register, action conflict.Action) bool {
+	return action == conflict.Diverge ||
+		action == conflict.Ignore && (register != conflict.RegisterExpiry || op.ChangesExpiry())
 }
 
 // compare sets the fields that follow from the key before and after delivery. now is in ms.

@@ -22,8 +22,12 @@ type Log struct {
 	byKey map[string][]extent
 }
 
-// extent is a mutation's place in the file.
-type extent struct{ offset, size int64 }
+// extent is a mutation's place in the file, and in the source's log.
+type extent struct {
+	offset, size int64
+	partition    uint32
+	position     event.Position
+}
 
 // OpenLog returns an empty Log. Close it after use.
 func (l *Link) OpenLog() (*Log, error) {
@@ -41,12 +45,12 @@ func (l *Link) OpenLog() (*Log, error) {
 func (l *Log) Close() error { return l.file.Close() }
 
 // Add appends a key's next mutation, whose cluster numbers it changes.
-func (l *Log) Add(m *event.Mutation, names event.Names) error {
+func (l *Log) Add(at *event.Stamp, m *event.Mutation, names event.Names) error {
 	conflict.Translate(m, names, &l.link.names)
 	one := event.Event{Format: m.Format(), Time: m.Version.Time, Term: 1, Mutations: []event.Mutation{*m}}
 	one.Mutations[0].Before.Content = nil
 	n, err := l.out.Write(event.Append(l.out.AvailableBuffer(), &one))
-	l.byKey[string(m.Key)] = append(l.byKey[string(m.Key)], extent{l.size, int64(n)})
+	l.byKey[string(m.Key)] = append(l.byKey[string(m.Key)], extent{l.size, int64(n), at.Partition, at.Position})
 	l.size += int64(n)
 	return err
 }
@@ -67,7 +71,10 @@ func (l *Log) Effects(ctx context.Context, keys [][]byte) ([]*Effect, error) {
 			if err := event.Decode(data, &one); err != nil {
 				return err
 			}
-			t.deliver(&d, &one.Mutations[0])
+			m := &one.Mutations[0]
+			w := Write{Op: m.Op, Partition: at.partition, Position: at.position, Time: m.Version.Time}
+			w.Void = t.deliver(&d, m)
+			t.effect.Writes = append(t.effect.Writes, w)
 		}
 		return nil
 	})
@@ -76,7 +83,8 @@ func (l *Log) Effects(ctx context.Context, keys [][]byte) ([]*Effect, error) {
 // flushes are the commands that delete keys without naming them.
 var flushes = []string{"flushdb", "flushall", "delprefix"}
 
-func (t *trial) deliver(d *conflict.Decision, m *event.Mutation) {
+// deliver applies a mutation to the copy, and returns Write.Void.
+func (t *trial) deliver(d *conflict.Decision, m *event.Mutation) (void bool) {
 	e := t.effect
 	e.Last, e.Ordered = max(e.Last, m.Version.Time), e.Ordered || m.Type.Undivided()
 	for again := true; again; again = d.Again {
@@ -87,8 +95,10 @@ func (t *trial) deliver(d *conflict.Decision, m *event.Mutation) {
 		conflict.Decide(d, &t.env, st, m)
 		for i := range d.Outcomes {
 			t.note(m, &d.Outcomes[i], m.Op == event.OpValue || strings.Contains(m.Command, "incr"))
+			void = void || Voids(m.Op, d.Outcomes[i].Register, d.Outcomes[i].Action)
 		}
 		e.Flushes = e.Flushes || len(d.Emit) > 0 && slices.Contains(flushes, m.Command)
 		t.apply(d.Emit)
 	}
+	return void
 }

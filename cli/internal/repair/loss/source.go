@@ -145,7 +145,7 @@ func Retained(ctx context.Context, from *contents.Live, survivor *client.Cluster
 
 // Mutations reads the missing writes of a summary again, in the logged form. Lines lack some of its fields.
 func (d *Database) Mutations(ctx context.Context, from *contents.Live, of Summary,
-	visit func(*event.Mutation, event.Names) error,
+	visit func(*event.Stamp, *event.Mutation, event.Names) error,
 ) error {
 	if len(of) == 0 {
 		return nil
@@ -162,7 +162,7 @@ func (d *Database) Mutations(ctx context.Context, from *contents.Live, of Summar
 				!slices.Contains(d.shared, item.Names.ID(m.Version.Cluster)) && m.Origin != nil {
 				continue
 			}
-			if err := visit(new(contents.Own(m)), item.Names); err != nil {
+			if err := visit(item.Stamp, new(contents.Own(m)), item.Names); err != nil {
 				return err
 			}
 		}
