@@ -34,7 +34,10 @@
 //     expired as that cluster's clients were told, or is in an undo file.
 //  12. While lines of one node are cut, in one direction or both, clients, links and changefeeds go on. Two clusters
 //     that swap their addresses take nothing that is meant for the other, and the links go on afterwards.
-//  13. Each order in the primary has its event in an outbox's topic. That has no snapshot without a gap on record.
+//  13. Each order in the primary has its event in an outbox's topic, and in a topic with default options, even if
+//     the old primary had lost Kafka. Those have no snapshot without a gap on record, and none if the log has the
+//     changes.
+//  14. After a failback, each unsent order has its event in those topics, or they have a new gap on record.
 //
 //zankv:test system alone norace
 package drills

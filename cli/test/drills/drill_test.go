@@ -45,8 +45,10 @@ type drill struct {
 	users  map[string]bool
 	script string // the last one's name
 	topic  string // of the changefeed; "" if there is none
-	// outboxGap says that the operator has accepted a gap of the outbox.
-	outboxGap bool
+	// gaps has a topic for each time that the operator has accepted its gaps.
+	gaps []topic
+	// sales counts the orders that follow the tutorial.
+	sales int
 
 	manual, report *runbook
 	manualOnly     bool // the operator takes no command from a report, and changes none

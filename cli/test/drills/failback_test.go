@@ -49,6 +49,7 @@ type failback struct {
 func (d *drill) failBack(with answers) (asked []string) {
 	d.failbacks++
 	d.readyTopics()
+	verifyOrders := d.watchUnsentOrders()
 	if d.fullSyncIsDue() || with.truncated {
 		with.diverged = d.primary.ID
 	}
@@ -71,6 +72,7 @@ func (d *drill) failBack(with answers) (asked []string) {
 	f.settle()
 	f.ledger.close()
 	d.run(d.command("diff"))
+	verifyOrders()
 	return f.asked
 }
 

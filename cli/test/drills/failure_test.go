@@ -17,7 +17,13 @@ import (
 // failOver lets the primary die with writes that it hasn't sent, and opens the standby.
 func (d *drill) failOver() {
 	d.fallBehind()
+	reconnect := func() {}
+	if d.topic != "" && !d.oneIn(3) {
+		reconnect = d.loseBroker()
+		d.work(30)
+	}
 	d.stop(d.primary)
+	reconnect()
 	d.promote()
 }
 

@@ -51,6 +51,10 @@ func TestDrills(t *testing.T) {
 		"outbox ahead of the link":     (*drill).outboxAheadOfTheLink,
 		"outbox beyond the log":        (*drill).outboxBeyondTheLog,
 		"outbox in a recreated topic":  (*drill).outboxInRecreatedTopic,
+		"outbox of the tutorial":       (*drill).outboxOfTheTutorial,
+		"outbox that diverges":         (*drill).outboxThatDiverges,
+		"outbox that stays behind":     (*drill).outboxThatStaysBehind,
+		"snapshot before late writes":  (*drill).snapshotBeforeLateWrites,
 	} {
 		t.Run(name, func(t *testing.T) { play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 1}}, scene) })
 	}

@@ -3,6 +3,7 @@ package drills
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -11,11 +12,15 @@ import (
 type topic struct{ id, options string }
 
 var (
-	keptChanges  = topic{"kept", "--handover --on-growth keep"}
-	addedChanges = topic{"added", "--handover --on-growth add"}
+	keptChanges  = topic{"kept", "--handover --on-gap snapshot --on-growth keep"}
+	addedChanges = topic{"added", "--handover --on-gap snapshot --on-growth add"}
 	states       = topic{"states", "--handover --records state"}
 	outbox       = topic{"outbox", "--table orders --records changes --on-gap fail --large fail --on-growth keep"}
-	topics       = []topic{keptChanges, addedChanges, states, outbox}
+	// plain has the default options, and the answer to the question of a growth.
+	plain  = topic{"plain", "--on-growth keep"}
+	topics = []topic{keptChanges, addedChanges, states, outbox, plain}
+	// fromLog are those that continue from the log in any switch. They keep writes that only an old primary had.
+	fromLog = []topic{outbox, plain}
 )
 
 func (d *drill) createTopics(options string) {
@@ -99,7 +104,7 @@ func (d *drill) verifyTopic() {
 	d.verifyOutbox()
 	for _, t := range topics {
 		d.await(2*time.Minute, func() (err error) {
-			if t == outbox {
+			if slices.Contains(fromLog, t) {
 				return nil
 			}
 			values := d.consume(t).values()
