@@ -38,6 +38,7 @@
 //     the old primary had lost Kafka. Those have no snapshot without a gap on record, and none if the log has the
 //     changes.
 //  14. After a failback, each unsent order has its event in those topics, or they have a new gap on record.
+//  15. If the primary dies during a full sync, accounts add up after the printed way back, and after a failback.
 //
 //zankv:test system alone norace
 package drills

@@ -231,7 +231,7 @@ func (d *drill) chosen(n name, old bool) {
 
 // chooseByPlan takes either side of each key in the plan of diff.
 func (d *drill) chooseByPlan() {
-	diff := d.command("--plan")
+	diff := d.command("last-switch --plan")
 	file := option(diff, "--plan")
 	d.remove(file)
 	if d.run(diff, 0, 1).code == 0 {

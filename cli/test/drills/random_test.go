@@ -136,6 +136,10 @@ func (d *drill) proceedAtRandom() {
 	} else if d.growthIsDue() {
 		d.growWhileLagging()
 	}
+	if !d.mesh && d.topic == "" && d.oneIn(6) { // a third cluster would have the writes, and topics hold the log
+		d.dieInFullSync()
+		return
+	}
 	d.readyTopics()
 	switch d.rng.IntN(12) {
 	case 0:
@@ -230,6 +234,8 @@ func TestRunbook(t *testing.T) {
 	play(t, testkit.Seed(t), setup{}, func(d *drill) {
 		d.manualOnly = true
 		d.work(80)
+		d.dieInFullSync()
+		d.switchWith((*handover).undisturbed)
 		d.backUp()
 		for _, way := range []func(){
 			func() { d.backUp(); d.comeBack(); d.listLoss(); d.reunite(d.chooseByPlan) },

@@ -2,6 +2,7 @@ package drills
 
 import (
 	"maps"
+	"strings"
 	"time"
 )
 
@@ -48,6 +49,8 @@ const archiveLag = 7 * time.Second
 func (d *drill) undoMistake() {
 	if !d.primary.backedUp {
 		d.backUp()
+	} else if strings.Contains(d.run("zankv-cdc doctor --nodes "+d.primary.GRPC, 0, 1).String(), "take a backup") {
+		d.run(d.command("backup --nodes")) // the archive has a gap
 	}
 	d.work(10)
 	pass(time.Second)
