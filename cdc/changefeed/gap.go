@@ -104,6 +104,12 @@ func (g *Gap) Trouble(s *Spec) *Trouble {
 	case g.Until == 0 && s.OnGap == GapFail:
 		t.Action = "name an archive that has them (zankv-cdc changefeed update --archive), or continue with a " +
 			"snapshot: " + accept
+	case g.ofFullSync() && s.OnGap == GapFail:
+		t.Action = "tell the sink's readers, and continue with the copied keys: " + accept
+	case g.ofFullSync() && s.Restorable():
+		t.Action = "take a backup with --archive when the sync has ended. If no backup uses this archive: " + accept
+	case g.ofFullSync():
+		t.Action = "the sink gets the copied keys instead. Tell its readers, and then: " + accept
 	case s.SnapshotEndsGap():
 		t.Action = "let it run: the gap ends when the sink has a whole snapshot"
 	case s.Restorable():

@@ -24,7 +24,7 @@ var (
 	// command matches the name of a command that talks to one cluster, and its changefeed if that comes next.
 	command = regexp.MustCompile(`\b(?:` +
 		`zankv-cdc (?:(?:changefeed|checkpoint|consumers) [a-z][a-z-]*|doctor|history|tail|import|sync)|` +
-		`zankv-repair (?:conflicts [a-z]+|status|close|restored|undo|loss|export)|` +
+		`zankv-repair (?:conflicts [a-z]+|status|close|restored|fullsync|undo|loss|export)|` +
 		`placedriver ctl (?:health|optimize|tls|[a-z]+ [a-z][a-z-]*))\b(?: -c [\w.-]*[\w-])?`)
 	// end matches what can't belong to a command's options.
 	end = regexp.MustCompile("[;.:] |[)\"\n]|, (?:and|or|then) |zankv-(?:cdc|repair) |placedriver ctl ")

@@ -192,7 +192,7 @@ func (j *job) backUp(c *cli.Context, table string) error {
 	var state dump.Progress
 	display := term.ShowProgress(c.App.ErrWriter, state.String)
 	defer display.End()
-	cluster, err := reach(c, display.Say)
+	cluster, err := reach(c, func(line string) { display.Say(program.WithAddresses(c, line)) })
 	nodes, top, all := cluster.nodes, cluster.top, cluster.all
 	defer all.close()
 	if err != nil {

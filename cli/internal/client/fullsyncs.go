@@ -23,6 +23,14 @@ type FullSync struct {
 // Torn reports whether the sync has replaced only some of the partition's keys.
 func (s FullSync) Torn() bool { return s.Changed && s.Ended == 0 }
 
+// IsTorn reports whether any sync has torn a partition. Of a release without records, its senders tell that.
+func IsTorn(p *replaypb.PlacesResponse) bool {
+	if p.Syncs == nil {
+		return slices.ContainsFunc(p.Senders, func(s *replaypb.SenderPlace) bool { return s.Base != nil })
+	}
+	return slices.ContainsFunc(p.Syncs, func(s *replaypb.SyncRecord) bool { return FullSync{SyncRecord: s}.Torn() })
+}
+
 // IsHalted reports whether the sync is being taken back, or has been.
 func (s FullSync) IsHalted() bool { return s.Halted }
 

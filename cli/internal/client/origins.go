@@ -4,8 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/zankv/zankv/cdc/client"
-
 	"github.com/zankv/zankv/cdc/client/replaypb"
 )
 
@@ -78,9 +76,4 @@ func SkippedIn(places []*replaypb.PlacesResponse) (all []Skipped) {
 		}
 	}
 	return all
-}
-
-// ForgetCommand returns the command that makes a namespace of a cluster forget another cluster.
-func ForgetCommand(top *replaypb.TopologyResponse, other, namespace string) string {
-	return client.ForgetCommand(top, other, namespace)
 }

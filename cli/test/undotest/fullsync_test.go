@@ -233,6 +233,9 @@ func (p *pair) goBack(backup bool) {
 	p.run(0, way[1]+" --no-confirm")
 	p.wantContent(p.b, before)
 	p.wantFinding(false)
+	if _, out := p.try("zankv-repair status"); strings.Contains(out, "isn't consistent") || p.failOver() != nil {
+		p.Errorf("status or a repeated failover still shows the sync:\n%s", out)
+	}
 
 	// A syncer that starts with the old primary delivers nothing.
 	p.a.Start(p.T)
@@ -356,7 +359,7 @@ func TestReadersOfAFullSync(t *testing.T) {
 		p.tear()
 		within := p.moment()
 		p.pass(20 * time.Second)
-		p.run(0, "zankv-cdc changefeed query -c strict", "failed", "a full sync has copied keys from dc-far")
+		p.run(0, "zankv-cdc changefeed query -c strict", "failed", "continue with the copied keys")
 		p.run(0, "zankv-cdc changefeed query -c plain", "warning", "a full sync has copied keys from dc-far")
 		p.run(0, "zankv-cdc changefeed query -c own", "normal")
 		p.run(0, "zankv-cdc tail --table none --until 0s --from "+earlier, "the changes have a gap")

@@ -16,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
+	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cli/internal/cdc/doctor"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/repair/status"
@@ -78,7 +79,7 @@ func forget(t *testing.T, in *pairtest.Side, other string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	curl(t, client.ForgetCommand(top, other, "default"))
+	curl(t, clusterclient.ForgetCommand(top, other, "default"))
 }
 
 // dc-a feeds dc-b and dc-c, and dies while dc-c is ahead.

@@ -81,13 +81,14 @@ var remedies = map[health.Code]firstStep{
 	"disk-hung": diskErrors, "replica-damaged": diskErrors, "replica-differs": diskErrors, "log-damaged": diskErrors,
 	"disk-low": diskSpace, "disk-full": diskSpace, "retention-cut": diskSpace,
 	"replicas-disagree": compare, "comparison-overdue": compare,
-	"etcd-member-down":   {command: "zankv etcd members --config /etc/zankv/node.json"},
-	"backup-overdue":     {command: "journalctl -u zankv-backup@PARTITION -n 100"},
-	"restore-unfinished": {command: "restore --help"},
-	"importing":          {command: "zankv-cdc import --help"},
-	"import-stuck":       {command: "zankv-cdc import --help"},
-	"names-unresolved":   {"resolvectl status", true},
-	"tls-expiring":       showTLS, "tls-expired": showTLS, "tls-files": showTLS,
+	"etcd-member-down":     {command: "zankv etcd members --config /etc/zankv/node.json"},
+	"backup-overdue":       {command: "journalctl -u zankv-backup@PARTITION -n 100"},
+	"restore-unfinished":   {command: "restore --help"},
+	"full-sync-unfinished": {command: "zankv-repair fullsync --namespace PARTITION"},
+	"importing":            {command: "zankv-cdc import --help"},
+	"import-stuck":         {command: "zankv-cdc import --help"},
+	"names-unresolved":     {"resolvectl status", true},
+	"tls-expiring":         showTLS, "tls-expired": showTLS, "tls-files": showTLS,
 	"etcd-away": etcdStatus, "etcd-low": etcdStatus, "etcd-full": etcdStatus, "etcd-unasked": etcdStatus,
 	"many-clients":    {"redis-cli -p 12381 client list", true},
 	"clients-refused": {"redis-cli -p 12381 info errorstats", true},
@@ -112,9 +113,9 @@ func (c *Console) remedy(f *health.Finding, nodes []Node) (command, host string)
 			host = fmt.Sprintf("%s (node %d)", name, f.Node)
 		}
 	}
-	return strings.NewReplacer(
+	return c.withAddresses(strings.NewReplacer(
 		"DRIVER", "--driver "+shell.Word(c.opts.Address), "PARTITION", shell.Word(f.Partition), "NAMESPACE", shell.Word(namespace),
-	).Replace(r.command), host
+	).Replace(r.command)), host
 }
 
 // withAddresses gives the commands in a text the address of this cluster.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cdc/changefeed"
+	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/cdc/feeds"
 	"github.com/zankv/zankv/cli/internal/client"
@@ -63,7 +64,7 @@ func (l namespaceLinks) finding(direction, cluster string, since int64, restart 
 		Since: since, Note: since == 0,
 		Reason: fmt.Sprintf("expired keys and tombstones stay, because the link %s %s %s", direction, cluster, state),
 		Action: fmt.Sprintf("%s. Only if %s is gone for good: %s",
-			restart, cluster, client.ForgetCommand(l.top, cluster, l.namespace)),
+			restart, cluster, clusterclient.ForgetCommand(l.top, cluster, l.namespace)),
 	}
 }
 

@@ -94,7 +94,7 @@ func (l namespaceLinks) diverged() []Finding {
 func skipped(top *replaypb.TopologyResponse, namespace string, places []*replaypb.PlacesResponse, now time.Time,
 ) (found []Finding) {
 	for _, s := range client.SkippedIn(places) {
-		forget := client.ForgetCommand(top, s.Origin, clusterclient.DatabaseOf(top, namespace).Home)
+		forget := clusterclient.ForgetCommand(top, s.Origin, clusterclient.DatabaseOf(top, namespace).Home)
 		f := Finding{
 			Namespace: namespace, Stage: stageCluster, Code: codeSkipped, State: changefeed.Warning,
 			Note: now.Sub(time.Unix(0, s.Latest)) < skippedFor && now.Sub(time.Unix(0, s.Have)) < unconfirmedFor,

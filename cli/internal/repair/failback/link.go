@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cdc/base/remedy"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -112,9 +113,14 @@ func (w *way) look(ctx context.Context, names []string) (waits []string, err err
 			return nil, err
 		}
 	}
-	for _, f := range slices.Concat(outbound, inbound) {
+	for i, f := range slices.Concat(outbound, inbound) {
 		if b := status.BlockedBy(&f); b != nil {
-			return nil, failure.New(failure.Refused, b.Action, "changefeed %s can't replicate %s from %s to %s: %s",
+			home := w.From
+			if i >= len(outbound) {
+				home = w.To
+			}
+			action := remedy.Cluster{Nodes: home.Addresses()}.Complete(b.Action)
+			return nil, failure.New(failure.Refused, action, "changefeed %s can't replicate %s from %s to %s: %s",
 				f.Spec.ID, f.Spec.Namespace, w.From.ID, w.To.ID, b.Reason)
 		}
 	}

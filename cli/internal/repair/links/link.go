@@ -5,6 +5,7 @@ package links
 import (
 	"context"
 
+	"github.com/zankv/zankv/cdc/base/remedy"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 )
@@ -17,6 +18,16 @@ type End struct {
 
 // Link is the replication from one cluster to another.
 type Link struct{ From, To End }
+
+// Addressed gives each command in a text the address of the cluster that follows it after "in".
+func (l Link) Addressed(text string) string {
+	for _, end := range []End{l.From, l.To} {
+		if end.Cluster != nil {
+			text = remedy.Cluster{Nodes: end.Addresses()}.CompleteIn(end.ID, text)
+		}
+	}
+	return text
+}
 
 // Reverse returns the link in the other direction.
 func (l Link) Reverse() Link { return Link{l.To, l.From} }

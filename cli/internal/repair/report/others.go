@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/repair/links"
@@ -61,6 +62,6 @@ func (report *Report) survivors(b *bytes.Buffer) {
 	say("Give each of them a link from %s. If %s is gone for good, run this on a node of every survivor, "+
 		"and full syncs bring what only another one has:", report.To, report.From)
 	for _, ns := range report.namespaces {
-		say("  $ %s", client.ForgetCommand(report.top, report.From, ns))
+		say("  $ %s", clusterclient.ForgetCommand(report.top, report.From, ns))
 	}
 }

@@ -145,7 +145,7 @@ func (s *survey) skipped(k *known, namespace string, skipped client.Skipped) {
 		Cluster: k.id, Namespace: namespace, Origin: skipped.Origin, Holder: skipped.Relay,
 		Have: skipped.Have, Latest: skipped.Latest, Certain: true,
 	}
-	forget := client.ForgetCommand(k.top, gap.Origin, clusterclient.DatabaseOf(k.top, namespace).Home)
+	forget := clusterclient.ForgetCommand(k.top, gap.Origin, clusterclient.DatabaseOf(k.top, namespace).Home)
 	direct := s.way(gap.Origin, k.id, namespace)
 	switch {
 	case skipped.Syncs:

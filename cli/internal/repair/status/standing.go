@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
 	"github.com/zankv/zankv/cli/internal/repair/links"
@@ -52,7 +53,7 @@ type Cluster struct {
 	Diverged  uint64 `json:"diverged"`
 	// Clock is how far the wall clocks are ahead of the local one, in seconds.
 	Clock float64 `json:"clock_seconds"`
-	// Inconsistent are the namespaces into which a full sync is under way.
+	// Inconsistent are the namespaces with an unfinished full sync.
 	Inconsistent []string `json:"inconsistent,omitempty"`
 }
 
@@ -156,10 +157,10 @@ func (s *Standing) cluster(ctx context.Context, to known, all []known) error {
 		until := map[string]int64{}
 		for _, p := range to.places[ns] {
 			c.Conflicts, c.Diverged = c.Conflicts+p.ConflictRows, c.Diverged+p.Diverged
+			if client.IsTorn(p) && !slices.Contains(c.Inconsistent, ns) {
+				c.Inconsistent = append(c.Inconsistent, ns)
+			}
 			for _, from := range p.Senders {
-				if from.Base != nil && !slices.Contains(c.Inconsistent, ns) {
-					c.Inconsistent = append(c.Inconsistent, ns)
-				}
 				if from.Sender.GetNamespace() == ns {
 					id := from.Sender.GetCluster()
 					if before, ok := until[id]; !ok || from.Time < before {

@@ -66,7 +66,7 @@ func (a *Application) add(p *profiles, r *run) error {
 	}
 	if lack != nil {
 		a.Lacks = append(a.Lacks, lack)
-		r.warn("%s. To do: %s", lack, lack.Action)
+		r.warn("%s. To do: %s", lack, r.link.Addressed(lack.Action))
 	}
 	return nil
 }
@@ -177,8 +177,8 @@ func carrySettings(ctx context.Context, r *run, p *profiles) error {
 	}
 	merged.Groups, p.to = p.to.Groups, merged
 	if l := p.lack().Undelivered(); l != nil {
-		return r.refuseUnlessForced(failure.New(failure.Refused, l.Action+". --force switches over anyway",
-			"%s", l))
+		return r.refuseUnlessForced(failure.New(failure.Refused,
+			r.link.Addressed(l.Action)+". --force switches over anyway", "%s", l))
 	}
 	return nil
 }

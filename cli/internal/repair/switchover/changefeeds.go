@@ -126,7 +126,8 @@ func (p *planned) checkLeftFeeds(ctx context.Context) error {
 		moves, _ := succession.Plan(from, to)
 		if slices.ContainsFunc(moves, func(m succession.Move) bool { return to.Changefeed(m.Spec.ID) == nil }) {
 			return failure.New(failure.Refused, "leave --changefeeds out, and create them in "+p.link.To.ID+
-				" with zankv-cdc changefeed create --take-over", "%s was opened without its changefeeds", p.link.To.ID)
+				" with zankv-cdc changefeed create --nodes "+p.To.String()+" --take-over",
+				"%s was opened without its changefeeds", p.link.To.ID)
 		}
 	}
 	return nil

@@ -118,14 +118,27 @@ func (f *failover) record(ctx context.Context) (string, error) {
 	if r.Incomplete {
 		f.warn("a full sync of %s was under way, so the data in %s is incomplete: see the report", r.From, r.To)
 	}
-	for line := range strings.Lines(r.WayBack()) {
-		f.say(Line{Step: f.current, State: Detail, Message: strings.TrimSuffix(line, "\n")})
+	if err := f.showWayBack(ctx, r); err != nil {
+		return "", err
 	}
 	if len(r.Unreplicated) > 0 {
 		f.warn("%s", r.NeverReached())
 	}
 	return fmt.Sprintf("%s.json and .txt list the writes that %s has of %s, up to %s. Not checked: %s",
 		f.reportFile(), r.To, r.From, r.Until, strings.Join(r.Unchecked, "; ")), nil
+}
+
+// showWayBack prints the way back from unfinished full syncs.
+func (f *failover) showWayBack(ctx context.Context, r *report.Report) (err error) {
+	if f.repeated && r.WaysBack != nil { // an operator may have gone it since that report
+		if r, err = f.facts.Report(ctx); err != nil {
+			return err
+		}
+	}
+	for line := range strings.Lines(r.WayBack()) {
+		f.say(Line{Step: f.current, State: Detail, Message: strings.TrimSuffix(line, "\n")})
+	}
+	return nil
 }
 
 func (f *failover) reportFile() string {

@@ -51,7 +51,7 @@ func (c *comparison) refuseLibraries(namespace string, names []string) error {
 	remedy := "run " + diff.LibraryCommands(names) + " in " + from + " again; while a node runs an earlier release, " +
 		"run them in both clusters. "
 	if slices.ContainsFunc(names, library.IsIndex) {
-		remedy += "Indexes need placedriver ctl upgrade formats in " + to + ". "
+		remedy += c.link.Addressed("Indexes need placedriver ctl upgrade formats in " + to + ". ")
 	}
 	problem := failure.New(failure.Refused, remedy+"--force switches over anyway",
 		"namespace %s differs between %s and %s: %s", namespace, from, to, libraries.Named(names))
