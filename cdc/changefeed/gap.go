@@ -66,6 +66,9 @@ func (f *Feed) NewestGap() (found int64) {
 // SnapshotEndsGap reports whether the sink wants only the state, so that a snapshot makes up for lost changes.
 func (s *Spec) SnapshotEndsGap() bool { return s.IsLink() || s.Records == States }
 
+// NeedsEveryChange reports whether no snapshot may take the place of changes, unless an operator agrees.
+func (s *Spec) NeedsEveryChange() bool { return s.OnGap == GapFail && !s.SnapshotEndsGap() }
+
 // Restorable reports whether the sink is an archive that a point-in-time recovery can use.
 func (s *Spec) Restorable() bool {
 	u, err := url.Parse(s.SinkURI)

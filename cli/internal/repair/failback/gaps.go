@@ -53,7 +53,7 @@ func openFeedGaps(ctx context.Context, r *run, link links.Link, db *database) (*
 				o.Spec.Founder(link.From.ID) == s.Founder(link.To.ID)
 		})
 		// A restore needs only the log of the archive's own cluster.
-		forRestores := s.Restorable() && s.OnGap != changefeed.GapFail
+		forRestores := s.Restorable() && !s.NeedsEveryChange()
 		if fenced || forRestores || s.SnapshotEndsGap() || f.State == changefeed.Finished {
 			continue
 		}
