@@ -86,6 +86,9 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 		if err != nil {
 			return nil, sourceDown(err, "the feed of %s-%d can't be read", name, t.Partition)
 		}
+		if first.Stamp.History.Differs(head.history) { // the first frame would pair one's position with the other's id
+			return nil, sourceDown(nil, "%s-%d has got another history meanwhile, as in a growth", name, t.Partition)
+		}
 		head.last, at.Position = first.Stamp.Position, first.Stamp.Position
 	}
 	t.Meter.Reset.Store(new(fmt.Sprintf("let the targets apply topic %s, delete it, and make each target forget the "+
