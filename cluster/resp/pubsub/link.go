@@ -182,7 +182,8 @@ func (l *link) run(ctx context.Context) {
 func (l *link) stream(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := pubsubpb.NewPubSubClient(l.conn).Connect(ctx)
+	// run repeats a stream itself. gRPC's own retry would hold Send on a mutex for as long as it connects.
+	stream, err := pubsubpb.NewPubSubClient(l.conn).Connect(ctx, grpc.MaxRetryRPCBufferSize(0))
 	if err != nil {
 		return err
 	}
