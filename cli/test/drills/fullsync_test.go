@@ -61,17 +61,15 @@ func (d *drill) audit(c *cluster) error {
 	return nil
 }
 
-// rationed is a connection of a syncer that can read only so many bytes in all.
-type rationed struct {
+// slowLine is a connection of a syncer that reads 200 KB a second, until it is cut.
+type slowLine struct {
 	net.Conn
-	left *atomic.Int64
-	end  <-chan struct{}
+	cut *atomic.Bool
 }
 
-func (c rationed) Read(b []byte) (int, error) {
+func (c slowLine) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if n > 1000 && c.left.Add(int64(-n)) < 0 { // the target's short answers go on
-		<-c.end
+	if pass(time.Duration(n) * 5 * time.Microsecond); c.cut.Load() {
 		return 0, syscall.ENETDOWN
 	}
 	return n, err
@@ -83,24 +81,22 @@ func (d *drill) tearStandby() {
 	d.transfer()
 	d.pad(d.primary)
 	d.dropLog(d.primary)
-	host, left, end := d.primary.Host.Neighbour(), &atomic.Int64{}, make(chan struct{})
-	left.Store(pages * pageSize * 3 / 4)
+	host, cut := d.primary.Host.Neighbour(), &atomic.Bool{}
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		conn, err := host.Dial(ctx, address)
 		if err != nil {
 			return nil, err
 		}
-		return rationed{conn, left, end}, nil
+		return slowLine{conn, cut}, nil
 	}
 	syncer := d.spawnOn(dial, d.story.of("syncer"), d.syncCommands(d.primary, d.standby)[0])
 	defer syncer.end()
-	defer close(end)
-	d.await(2*time.Minute, func() error {
-		if d.audit(d.standby) == nil {
-			return errors.New("no sync tears the standby")
+	for began := time.Now(); d.audit(d.standby) == nil; pass(time.Second / 2) {
+		if time.Since(began) > 3*time.Minute {
+			d.Fatal("no sync tears the standby")
 		}
-		return nil
-	})
+	}
+	cut.Store(true)
 	d.stop(d.primary)
 }
 
@@ -115,7 +111,11 @@ func (d *drill) dieInFullSync() {
 	d.unlink(d.standby)
 	d.primary, d.standby, d.report = d.standby, d.primary, nil
 	d.model.failOver()
-	way := regexp.MustCompile(`zankv-repair (undo|apply) .*`).FindAllString(d.run(d.command("failover"), 7).String(), -1)
+	failover := d.command("failover")
+	if d.kafka != nil { // as the runbook says
+		failover += " --force"
+	}
+	way := regexp.MustCompile(`zankv-repair (undo|apply) .*`).FindAllString(d.run(failover, 7).String(), -1)
 	if len(way) != 2 || d.audit(d.primary) == nil {
 		d.Fatalf("want a torn cluster and two commands, got %q", way)
 	}

@@ -11,9 +11,20 @@ func (d *drill) backUp() {
 	if d.primary.backedUp {
 		d.night()
 	}
-	d.run(d.command("backup --nodes"))
+	d.backUpOf(d.primary)
+}
+
+func (d *drill) backUpOf(source *cluster) {
+	d.run(strings.Replace(d.command("backup --nodes"), d.primary.GRPC, source.GRPC, 1))
 	for _, c := range d.clusters() {
-		c.backedUp, d.hasBackup = c == d.primary, true
+		c.backedUp, d.hasBackup = c == source, true
+	}
+}
+
+// endArchiveGap takes a backup if doctor advises that, as it does after a full sync.
+func (d *drill) endArchiveGap(c *cluster) {
+	if d.hasBackup && strings.Contains(d.run("zankv-cdc doctor --nodes "+c.GRPC, 0, 1).String(), "take a backup") {
+		d.backUpOf(c)
 	}
 }
 
@@ -49,9 +60,8 @@ const archiveLag = 7 * time.Second
 func (d *drill) undoMistake() {
 	if !d.primary.backedUp {
 		d.backUp()
-	} else if strings.Contains(d.run("zankv-cdc doctor --nodes "+d.primary.GRPC, 0, 1).String(), "take a backup") {
-		d.run(d.command("backup --nodes")) // the archive has a gap
 	}
+	d.endArchiveGap(d.primary)
 	d.work(10)
 	pass(time.Second)
 	to, then := time.Now().UTC().Format(time.RFC3339Nano), maps.Clone(d.keys)
@@ -74,6 +84,7 @@ func (d *drill) grow(c *cluster) {
 	}
 	d.tell("%s grows to %d partitions", c, 2*c.Partitions)
 	d.finishSwitch(c)
+	d.endArchiveGap(c)
 	if c == d.standby {
 		d.removeFenced()
 	}

@@ -39,6 +39,7 @@ func (d *drill) growAlike(grown *cluster) {
 				d.awaitImmovable(len(topics))
 			}
 			d.finishSwitch(c)
+			d.endArchiveGap(c)
 			c.Grow(d.T, grown.Partitions)
 			c.grown = time.Now()
 			d.awaitImmovable(0)
