@@ -2,11 +2,12 @@ package direct
 
 import (
 	"context"
+	"errors"
 	"net"
+	"net/url"
 	"os"
 	"regexp"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
@@ -19,14 +20,11 @@ import (
 // of its first call's context (CredentialsOf). A Dial's option turns the latter off. If the environment has a
 // login for the address (LoginsEnv, PasswordEnv), every call brings it.
 func GRPC(address string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
-	l, target := &line{TransportCredentials: insecure.NewCredentials(), address: address, pin: PinIn(opts)}, address
+	l := &line{TransportCredentials: insecure.NewCredentials(), address: address, pin: PinIn(opts)}
 	for _, option := range opts {
 		switch o := option.(type) {
 		case dialOption:
 			l.credentials.CompareAndSwap(nil, new(Credentials))
-			if !strings.Contains(address, "/") {
-				target = "passthrough:///" + address // a Dial with TLS needs the name, not its IP address
-			}
 		case noSecrets:
 			l.anonymous = true
 		case credentialsOption:
@@ -36,7 +34,6 @@ func GRPC(address string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	own := []grpc.DialOption{
 		grpc.WithNoProxy(), grpc.WithTransportCredentials(l), grpc.WithContextDialer(l.dial),
 		grpc.WithChainUnaryInterceptor(l.unary), grpc.WithChainStreamInterceptor(l.stream),
-		grpc.WithDisableServiceConfig(), // its TXT query delays each connection while an outside resolver is silent
 	}
 	login, err := LoginAt(address, os.Getenv(PasswordEnv))
 	if err != nil {
@@ -45,7 +42,10 @@ func GRPC(address string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	if login != (Login{}) && !l.anonymous {
 		own = append(own, grpc.WithPerRPCCredentials(login))
 	}
-	return grpc.NewClient(target, append(own, opts...)...)
+	// The dialer gets the name, and looks it up for each connection. gRPC's own resolver would keep an old address for
+	// half a minute, and a failure for up to two. A Dial with TLS needs the name, too.
+	target := url.URL{Scheme: "passthrough", Path: "/" + address}
+	return grpc.NewClient(target.String(), append(own, opts...)...)
 }
 
 type credentialsOption struct {
@@ -66,13 +66,23 @@ type line struct {
 	anonymous                        bool                 // see WithoutSecrets
 	pin                              *Pin
 	conn                             atomic.Pointer[net.Conn] // the latest one
+	unresolved                       atomic.Bool              // the latest dial failed at the lookup
 }
 
 func (l *line) dial(ctx context.Context, address string) (net.Conn, error) {
-	if network := l.network.Load(); network != nil {
-		return (*network)(ctx, address)
+	// Like a node, a tool uses a name's last address while it doesn't resolve. That takes an attempt of its own,
+	// because a silent name server uses up the time of the first.
+	if last := l.conn.Load(); l.unresolved.Load() && last != nil {
+		address = (*last).RemoteAddr().String()
 	}
-	return Network(ctx)(ctx, address)
+	network := Network(ctx)
+	if first := l.network.Load(); first != nil {
+		network = *first
+	}
+	conn, err := network(ctx, address)
+	_, unresolved := errors.AsType[*net.DNSError](err)
+	l.unresolved.Store(unresolved)
+	return conn, err
 }
 
 // settled returns the client's credentials. The first caller's context decides if no option has.
