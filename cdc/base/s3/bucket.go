@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"strconv"
 	"strings"
 	"time"
 
@@ -33,51 +32,44 @@ const (
 
 // Bucket reads and writes the objects below a location.
 type Bucket struct {
-	at     Location
-	client *minio.Core
-	first  *minio.Core
-	sse    encrypt.ServerSide // may be nil
+	at       Location
+	endpoint endpoint
+	login    provider
+	client   *minio.Core
+	first    *minio.Core
+	sse      encrypt.ServerSide // may be nil
 }
 
 // Open returns the bucket of a location. It sends nothing. Requests will be repeated for the time
 // of patience if the network or the server fails.
 func Open(at Location, patience time.Duration) (*Bucket, error) {
-	full := at.fromEnvironment()
-	u, err := server(full.Endpoint)
+	e, err := endpointOf(at)
 	if err != nil {
 		return nil, err
 	}
-	from, err := newLogin()
-	if err != nil {
-		return nil, &Error{Do: "open", At: at, Why: err.Error(), Final: true, Err: err}
-	}
-	connections, err := transport(u.Scheme == "https")
-	if err != nil {
-		return nil, &Error{Do: "open", At: at, Why: err.Error(), Final: true, Err: err}
-	}
-	o := &minio.Options{
-		Creds: credentials.New(from), Transport: watchedTransport{connections}, Secure: u.Scheme == "https",
-		Region: full.Region, MaxRetries: firstAttempts + int(patience/pause),
-	}
-	if o.Region == "" && !strings.HasSuffix(u.Hostname(), ".amazonaws.com") {
-		o.Region = "us-east-1" // what other servers go by, unless they are told
-	}
-	if full.PathStyle != "" {
-		o.BucketLookup = minio.BucketLookupDNS
-		if path, _ := strconv.ParseBool(full.PathStyle); path { // Parse has checked it
-			o.BucketLookup = minio.BucketLookupPath
-		}
-	}
-	b := &Bucket{at: at}
+	b := &Bucket{at: at, endpoint: e}
 	if b.sse, err = at.encryption(); err != nil {
 		return nil, err
 	}
-	if b.client, err = minio.NewCore(u.Host, o); err != nil {
-		return nil, fmt.Errorf("%s: %w", at, err)
+	if err := b.makeClients(patience); err != nil {
+		// err isn't wrapped: callers would take a missing file of certificates for a missing object.
+		return nil, &Error{Do: "open", At: at, Why: err.Error(), Final: true}
 	}
-	o.MaxRetries = firstAttempts
-	b.first, err = minio.NewCore(u.Host, o)
-	return b, err
+	return b, nil
+}
+
+func (b *Bucket) makeClients(patience time.Duration) error {
+	from, err := sharedLogin()
+	if err != nil {
+		return err
+	}
+	b.login = provider{from, patience}
+	keys := credentials.New(b.login)
+	if b.client, err = b.endpoint.client(keys, firstAttempts+int(patience/pause)); err != nil {
+		return err
+	}
+	b.first, err = b.endpoint.client(keys, firstAttempts)
+	return err
 }
 
 // Location returns the location that Open got.
@@ -89,6 +81,9 @@ func (b *Bucket) key(name string) string { return b.at.Join(name).Prefix }
 // Check lists a little, to find a wrong bucket, wrong credentials or a missing permission. It gives
 // up soon if the server doesn't answer.
 func (b *Bucket) Check(ctx context.Context) error {
+	if err := b.login.await(ctx); err != nil {
+		return b.explain(ctx, err, "list", "")
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for o := range b.first.ListObjectsIter(ctx, b.at.Bucket, minio.ListObjectsOptions{Prefix: b.key(""), MaxKeys: 1}) {
@@ -108,6 +103,9 @@ type Entry struct {
 
 // Stat returns nil if an object exists. Its error is fs.ErrNotExist if it doesn't.
 func (b *Bucket) Stat(ctx context.Context, name string) error {
+	if err := b.login.await(ctx); err != nil {
+		return b.explain(ctx, err, "read", name)
+	}
 	ctx, cancel := limitStalls(ctx)
 	defer cancel()
 	if _, err := b.client.StatObject(ctx, b.at.Bucket, b.key(name), minio.StatObjectOptions{}); err != nil {
@@ -119,6 +117,9 @@ func (b *Bucket) Stat(ctx context.Context, name string) error {
 // List returns the objects and folders of a folder, sorted by name. "" is the bucket's location. A
 // folder that doesn't exist is empty.
 func (b *Bucket) List(ctx context.Context, folder string) (all []Entry, err error) {
+	if err := b.login.await(ctx); err != nil {
+		return nil, b.explain(ctx, err, "list", folder)
+	}
 	prefix := b.key(folder)
 	if prefix = strings.Trim(prefix, "/"); prefix != "" {
 		prefix += "/"
@@ -161,9 +162,13 @@ const longestConflict = 3 * time.Second
 
 // tryCreate returns fs.ErrNotExist if the write was refused although there is no such object.
 func (b *Bucket) tryCreate(ctx context.Context, name string, content []byte) error {
+	if err := b.login.await(ctx); err != nil {
+		return b.explain(ctx, err, "write", name)
+	}
 	ctx, cancel := limitStalls(ctx)
 	defer cancel()
-	o := minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, DisableContentSha256: len(content) == 0}
+	o := minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true}
+	o.DisableContentSha256 = b.endpoint.unsignedContent(int64(len(content)))
 	o.ServerSideEncryption = b.sse
 	o.SetMatchETagExcept("*")
 	_, err := b.client.Client.PutObject(ctx, b.at.Bucket, b.key(name), bytes.NewReader(content), int64(len(content)), o)
@@ -186,10 +191,13 @@ func (b *Bucket) Put(ctx context.Context, name string, content io.Reader, size i
 }
 
 func (b *Bucket) put(ctx context.Context, name string, content io.Reader, size int64, o minio.PutObjectOptions) error {
+	if err := b.login.await(ctx); err != nil {
+		return b.explain(ctx, err, "write", name)
+	}
 	ctx, cancel := limitStalls(ctx)
 	defer cancel()
 	o.SendContentMd5, o.PartSize, o.ConcurrentStreamParts = true, partBytes, true
-	o.DisableContentSha256 = size == 0 // the library would sign an empty content in a way that sends some bytes
+	o.DisableContentSha256 = b.endpoint.unsignedContent(size)
 	o.ServerSideEncryption = b.sse
 	sent := size
 	if size > partBytes {
@@ -216,6 +224,9 @@ func (b *Bucket) Read(ctx context.Context, name string, most int64) ([]byte, err
 
 // Remove removes an object. It is no error if there is none.
 func (b *Bucket) Remove(ctx context.Context, name string) error {
+	if err := b.login.await(ctx); err != nil {
+		return b.explain(ctx, err, "remove", name)
+	}
 	ctx, cancel := limitStalls(ctx)
 	defer cancel()
 	err := b.client.RemoveObject(ctx, b.at.Bucket, b.key(name), minio.RemoveObjectOptions{})

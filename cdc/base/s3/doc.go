@@ -4,7 +4,8 @@
 //
 //	s3://BUCKET/PREFIX?endpoint=https://minio.example:9000&region=eu-west-1&path-style=true
 //
-// A URI never has credentials, because lists and logs show it. Login says where they come from.
+// A URI never has credentials, because lists and logs show it. newLogin says where they come from.
+// All buckets of a process share one login.
 //
 // Objects appear as a whole or not at all, and nobody appends to them or renames them. Create
 // writes one only if there is none of that name. That is the only means against a second writer.

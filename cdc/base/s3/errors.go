@@ -19,7 +19,7 @@ type Error struct {
 	At  Location
 	Why string
 	// Final says that the same request will fail again until somebody changes something: the
-	// bucket's name, the credentials, their permissions, or the object's storage class.
+	// bucket's name or region, the credentials, their permissions, or the object's storage class.
 	Final bool
 	Err   error
 }
@@ -38,7 +38,7 @@ func (b *Bucket) explain(ctx context.Context, err error, do, name string) error 
 		e.At = b.at
 	}
 	if login, ok := errors.AsType[*loginError](err); ok {
-		e.Why, e.Final = login.Error(), true
+		e.Why, e.Final = login.Error(), login.kind != loginUnavailable
 		return e
 	}
 	if failed, ok := errors.AsType[*url.Error](err); ok {
@@ -49,6 +49,10 @@ func (b *Bucket) explain(ctx context.Context, err error, do, name string) error 
 	}
 	answer, ok := errors.AsType[minio.ErrorResponse](err)
 	if !ok {
+		return e
+	}
+	if why := b.endpoint.wrongRegion(&answer); why != "" {
+		e.Why, e.Final = why, true
 		return e
 	}
 	e.Why = fmt.Sprintf("%s (%s)", answer.Error(), answer.Code)
@@ -62,12 +66,14 @@ func (b *Bucket) explain(ctx context.Context, err error, do, name string) error 
 	case minio.NoSuchBucket:
 		e.Why, e.Final = "there is no bucket "+b.at.Bucket, true
 	case minio.AccessDenied, "AllAccessDisabled":
+		b.login.noteRefusal()
 		e.Why, e.Final, e.Err = "the credentials have no permission for that", true, fs.ErrPermission
 		if do == "write" && b.sse == nil {
 			e.Why += ", or the bucket demands the option sse"
 		}
 		e.Why += reasonOf(&answer)
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "ExpiredToken":
+		b.login.noteRefusal()
 		e.Why, e.Final = fmt.Sprintf("the server refuses the credentials (%s)%s", answer.Code, reasonOf(&answer)), true
 	}
 	return e

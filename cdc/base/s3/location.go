@@ -146,9 +146,6 @@ func (l Location) fromEnvironment() Location {
 	}
 	l.Endpoint = first(l.Endpoint, "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL")
 	l.Region = first(l.Region, "AWS_REGION", "AWS_DEFAULT_REGION")
-	if l.Endpoint == "" {
-		l.Endpoint = "https://s3.amazonaws.com"
-	}
 	return l
 }
 

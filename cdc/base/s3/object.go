@@ -34,6 +34,9 @@ func (b *Bucket) Open(ctx context.Context, name string) (*Object, error) {
 
 // request asks for the content from the offset on.
 func (o *Object) request() error {
+	if err := o.b.login.await(o.ctx); err != nil {
+		return o.b.explain(o.ctx, err, "read", o.name)
+	}
 	var want minio.GetObjectOptions
 	var err error
 	if o.etag != "" {

@@ -52,6 +52,9 @@ func (b *Bucket) Upload(ctx context.Context, name, path, sum string) error {
 // chosen returns true for their names. It returns the number of these uploads. Nobody may upload such
 // an object meanwhile.
 func (b *Bucket) RemoveParts(ctx context.Context, chosen func(name string) bool) (removed int, err error) {
+	if err := b.login.await(ctx); err != nil {
+		return 0, b.explain(ctx, err, "list uploads to", "")
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for u := range b.first.ListIncompleteUploads(ctx, b.at.Bucket, b.key(""), false) {
