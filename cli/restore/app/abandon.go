@@ -52,7 +52,7 @@ func abandon(j *job) error {
 
 // namespaceAt returns the namespace of the backups that a path names, or "" if there isn't exactly one.
 func namespaceAt(path string) string {
-	if all := wholeBackups(path); len(all) > 0 {
+	if all, err := wholeBackups(path); err == nil && len(all) > 0 {
 		return all[0].Manifest.Namespace
 	}
 	if b, err := backupdir.Open(path); err == nil && b.Manifest != nil {

@@ -1,6 +1,9 @@
 package app
 
 import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -55,5 +58,24 @@ func TestBucket(t *testing.T) {
 	}
 	if left, err := filepath.Glob(filepath.Join(t.TempDir(), "..", "*", "zankv", "*", ".[mr]*")); err != nil || len(left) > 0 {
 		t.Errorf("left in the work folder: %q, %v", left, err)
+	}
+}
+
+// An outage must not hide a backup from the choice.
+func TestBucketFailsDuringTheChoice(t *testing.T) {
+	s3test.Login(t, "test", "test-secret")
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/listed/" {
+			fmt.Fprint(w, "<ListBucketResult><Contents><Key>all:day:default:.json</Key></Contents></ListBucketResult>")
+			return
+		}
+		w.WriteHeader(http.StatusInsufficientStorage) // a status that isn't retried
+	}))
+	defer server.Close()
+	for bucket, want := range map[string]string{"unlisted": "list s3:", "listed": "read s3:"} {
+		_, err := chooseBackup(nil, "s3://"+bucket+"?endpoint="+server.URL, nil)
+		if !strings.HasPrefix(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", bucket, err, want)
+		}
 	}
 }

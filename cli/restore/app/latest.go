@@ -1,7 +1,9 @@
 package app
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -16,21 +18,42 @@ import (
 
 // wholeBackups returns the complete backups in a folder, oldest first, if they are of one namespace. After a
 // failover, they are of several clusters.
-func wholeBackups(dir string) []backupdir.Listed {
-	all, _ := backupdir.List(dir) // opening the path reports what is wrong with it
+func wholeBackups(dir string) ([]backupdir.Listed, error) {
+	if isFolder, _ := backupdir.IsFolder(dir); !isFolder {
+		return nil, nil
+	}
+	// Opening the path reports what is wrong with it. But an outage may be over by then, with the wrong backup chosen.
+	all, err := backupdir.List(dir)
+	if isOutage(err) {
+		return nil, err
+	}
+	for _, l := range all {
+		if isOutage(l.Err) {
+			return nil, l.Err
+		}
+	}
 	all = slices.DeleteFunc(all, func(l backupdir.Listed) bool { return l.Manifest == nil || !l.Manifest.Whole() })
 	foreign := func(l backupdir.Listed) bool { return l.Manifest.Namespace != all[0].Manifest.Namespace }
 	if slices.ContainsFunc(all, foreign) {
-		return nil
+		return nil, nil
 	}
 	slices.SortStableFunc(all, func(a, b backupdir.Listed) int { return a.Manifest.Finished.Compare(b.Manifest.Finished) })
-	return all
+	return all, nil
+}
+
+// isOutage reports whether an error is one of S3 or its login that may pass.
+func isOutage(err error) bool {
+	e, ok := errors.AsType[*s3.Error](err)
+	return ok && !e.Final && !errors.Is(err, fs.ErrNotExist)
 }
 
 // chooseBackup returns the path of a manifest if there is a choice among the backups of a folder: the one that
 // an interrupted run has chosen, or the last one before the moment. Otherwise it returns "".
 func chooseBackup(j *job, dir string, to *pitr.Moment) (string, error) {
-	all := wholeBackups(dir)
+	all, err := wholeBackups(dir)
+	if err != nil {
+		return "", err
+	}
 	if len(all) == 0 || len(all) == 1 && !hasMoment(j.c) {
 		return "", nil
 	}
