@@ -23,7 +23,7 @@ FAST := -gcflags=all=-dwarf=false
 export GOFLAGS := $(filter-out -buildvcs=% -trimpath $(FAST),$(GOFLAGS)) -buildvcs=false -trimpath $(FAST)
 
 .PHONY: help run demo build dist test test-system test-release test-race quick stress check conformance containers fuzz bench soak proto rocksdb kafka s3
-.PHONY: deps deps-run deps-main deps-system deps-check deps-test tools ahead clean
+.PHONY: deps deps-run deps-main deps-system deps-check deps-test tools vulncheck ahead clean
 
 # The suites have real timeouts, and the installers share apt's lock.
 .NOTPARALLEL:
@@ -85,6 +85,9 @@ tools:
 # The slow part of check, whose results are cached. .ci/run starts it beside the tests.
 ahead: tools
 	@.ci/analyse
+
+vulncheck: deps ## look for known vulnerabilities in Go and the modules that the code calls; needs vuln.go.dev
+	@go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./...
 
 conformance: deps ## compare with current Redis and Valkey, and record their newer replies; needs micromamba
 	@.ci/conformance

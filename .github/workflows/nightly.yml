@@ -1,4 +1,4 @@
-# The last tier of tests, a job for each part. It hasn't run on a hosted service.
+# The last tier of tests, a job for each part, and a check for vulnerabilities. It hasn't run on a hosted service.
 name: Nightly
 
 on:
@@ -28,3 +28,12 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
       # Some tests create network namespaces and control groups, which needs root.
       - run: sudo CI=true make deps build test-release PART=${{ matrix.part }}
+
+  vulnerabilities:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: sudo CI=true make vulncheck
