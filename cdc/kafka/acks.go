@@ -65,7 +65,7 @@ func (r *ackReader) stop(err error) error {
 // mute records that the broker reads nothing for d, and gives the requests in flight that much more
 // time. Repeating them would use up the quota again.
 func (c *conn) mute(ctx context.Context, d time.Duration) {
-	c.mutedUntil = time.Now().Add(d)
+	c.noteDelay(d)
 	c.SetDeadline(c.mutedUntil.Add(requestTimeout))
 	if ctx.Err() != nil { // the line above may have replaced the deadline by which bound ends the requests
 		c.SetDeadline(time.Unix(1, 0))

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,7 +33,7 @@ func TestQuotaWithinARound(t *testing.T) {
 				}
 			case err != nil || s.meter.Retries.Load() != 0:
 				t.Errorf("%v: got %v after %d retries", delay, err, s.meter.Retries.Load())
-			case s.sink.cluster.mu.idle[s.leader][0].reusable():
+			case !slices.ContainsFunc(s.sink.cluster.mu.idle["scripted:1"], func(c *conn) bool { return !c.reusable() }):
 				t.Error("another partition would wait on the throttled connection")
 			}
 		})

@@ -44,7 +44,6 @@ type stream struct {
 	renewed  time.Time // when the epoch was issued
 	next     int64     // offset after the last acknowledged record
 
-	leader    string    // address; "" if unknown
 	holdUntil time.Time // the broker wants no request before this time
 	depth     depth
 	failed    error // the error that ended the stream
@@ -230,40 +229,22 @@ func (s *stream) send(ctx context.Context, r *round) (offsets [roundBatches]int6
 		}
 		return answer.err()
 	}
-	err = s.retry(ctx, func(ctx context.Context) error {
-		if err := s.findLeader(ctx); err != nil {
-			return err
-		}
-		return r.send(ctx, s.sink.cluster, s.leader)
-	})
-	return offsets, err
-}
-
-// retry repeats a request. Meanwhile the meter shows the reason, so that people see it before the
-// retries end.
-func (s *stream) retry(ctx context.Context, do func(context.Context) error) error {
-	err := retry(ctx, s.retrying, do)
+	cl := s.sink.cluster
+	call := leaderCall{cluster: cl, place: place{s.topic, s.partition}, trust: writersTrust, onRetry: s.retrying}
+	err = call.run(ctx, func(ctx context.Context, to leader) error { return r.send(ctx, cl, to.addr) })
 	if err == nil {
 		s.meter.Trying.Store(nil)
 	}
-	return err
+	return offsets, err
 }
 
-// retrying records that a request is repeated. The leader is looked up again, because it may have
-// changed.
+// retrying records that a request is repeated. The meter shows the reason, so that people see it before the
+// retries end.
 func (s *stream) retrying(err error) {
-	s.leader = ""
 	s.sink.cluster.disruptions.Add(1)
 	s.meter.Retries.Add(1)
 	s.meter.Trying.Store(problem(err, "partition %d of topic %s: a request failed", s.partition, s.topic))
 	s.sink.log.Debug("kafka: a request is repeated", "topic", s.topic, "partition", s.partition, "error", err)
-}
-
-func (s *stream) findLeader(ctx context.Context) (err error) {
-	if s.leader == "" {
-		s.leader, err = s.sink.cluster.leader(ctx, s.topic, s.partition)
-	}
-	return err
 }
 
 // throttled obeys a quota: the broker wants no further request for d.

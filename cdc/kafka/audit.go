@@ -27,8 +27,7 @@ const (
 // State records have no heartbeats, so an idle writer wouldn't notice a loss otherwise.
 type auditor struct {
 	*ledger
-	sink  *Sink
-	meter *changefeed.Meter
+	sink *Sink
 	// lost describes a loss from before the writer opened, or is "". resumed says that it got receipts.
 	lost    string
 	resumed bool
@@ -36,7 +35,7 @@ type auditor struct {
 
 // openAuditor checks the receipts of a checkpoint, unless they are of another store than the writer's.
 func (s *Sink) openAuditor(ctx context.Context, t *changefeed.Target, store string) (*auditor, error) {
-	a := &auditor{sink: s, meter: t.Meter}
+	a := &auditor{sink: s}
 	var receipts map[place]receipt
 	var err error
 	if t.Store == store {
@@ -44,7 +43,7 @@ func (s *Sink) openAuditor(ctx context.Context, t *changefeed.Target, store stri
 			a.lost = fmt.Sprintf("records may be lost, because the checkpoint has an %v", err)
 		}
 	}
-	a.ledger, a.resumed = newLedger(s.cluster, receipts), len(receipts) > 0
+	a.ledger, a.resumed = newLedger(s.cluster, t.Meter, receipts), len(receipts) > 0
 	var first atomic.Pointer[changefeed.Error]
 	err = a.audit(ctx, time.Now(), func(at place, loss *changefeed.Error) error {
 		first.CompareAndSwap(nil, loss)

@@ -52,7 +52,7 @@ func TestCleanupIsNoLoss(t *testing.T) {
 				}
 				c := batchReader{cluster: first.sink.cluster, topic: topic + "a", offset: 1}
 				defer c.close()
-				_, err := c.batch(t.Context(), 0)
+				_, err := c.batch(t.Context())
 				return errors.Is(err, errOffset) || c.info.offset > 1
 			})
 			if lost := lossAfter(t, first); lost != "" {
@@ -115,7 +115,7 @@ func (c watchedConn) Write(b []byte) (int, error) {
 
 func TestDeletionDuringAudit(t *testing.T) {
 	t.Parallel()
-	for i, request := range []string{"versions", "metadata", "settings", "id", "leader"} {
+	for i, request := range []string{"versions", "metadata", "settings", "fetch"} {
 		t.Run("before-"+request, func(t *testing.T) {
 			b, topic := shared(t), topicOf(t)
 			a := spreadOwner(t, b.uri(topic, ""), 0, 1, nil)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	kafkago "github.com/segmentio/kafka-go"
+	"github.com/segmentio/kafka-go/protocol/metadata"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/freeport"
@@ -105,6 +107,29 @@ func (b *broker) uri(topic, query string) string {
 	return "kafka://" + b.addr + "/" + topic + "?" + query
 }
 
+// option returns the value of one of the script's options.
+func (b *broker) option(name string) string { return b.args[slices.Index(b.args, name)+1] }
+
+// moveTo gives a stopped broker another port for clients.
+func (b *broker) moveTo(port int) {
+	b.args[slices.Index(b.args, "--port")+1] = strconv.Itoa(port)
+	b.addr = hostPort("127.0.0.1", int32(port))
+	b.probe.Brokers = []string{b.addr}
+}
+
+// setQuota sets a quota for this package's client id.
+func (b *broker) setQuota(t *testing.T, name string, value float64) {
+	t.Helper()
+	r, err := b.admin().AlterClientQuotas(within(t, testkit.Patience), &kafkago.AlterClientQuotasRequest{
+		Entries: []kafkago.AlterClientQuotaEntry{{
+			Entities: []kafkago.AlterClientQuotaEntity{{EntityType: "client-id", EntityName: clientID}},
+			Ops:      []kafkago.AlterClientQuotaOps{{Key: name, Value: value}},
+		}},
+	})
+	succeeds(t, err)
+	succeeds(t, r.Entries[0].Error)
+}
+
 // start starts the broker and returns when it serves.
 func (b *broker) start() error {
 	out, err := os.OpenFile(b.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
@@ -131,9 +156,10 @@ func (b *broker) serving(ctx context.Context) error {
 	}
 	defer cl.Close()
 	err = wait.Until(ctx, func(ctx context.Context) error {
-		m, err := cl.metadata(ctx, "none")
-		if err == nil && len(m.Brokers) != 1 {
-			return fmt.Errorf("%d brokers", len(m.Brokers))
+		m, err := cl.describe(ctx, "none")
+		itself := func(one metadata.ResponseBroker) bool { return hostPort(one.Host, one.Port) == b.addr }
+		if err == nil && !slices.ContainsFunc(m.Brokers, itself) {
+			return fmt.Errorf("it lists %v", m.Brokers)
 		}
 		return err
 	})

@@ -58,9 +58,6 @@ func (s *Sink) remember(topic string, found shape, asked time.Time) shape {
 		if e.learned != 0 {
 			found.limit = min(found.limit, e.learned)
 		}
-		if !e.asked.IsZero() && e.shape.elections != found.elections {
-			s.cluster.disruptions.Add(1)
-		}
 		e.shape, e.asked = found, asked
 	})
 	return found

@@ -5,18 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
-	kafkago "github.com/segmentio/kafka-go"
 	"github.com/segmentio/kafka-go/protocol"
-	"github.com/segmentio/kafka-go/protocol/findcoordinator"
 	"github.com/segmentio/kafka-go/protocol/metadata"
 )
 
@@ -27,23 +23,26 @@ const (
 	maxIdle = 64
 )
 
-// cluster is a pool of connections to a Kafka cluster, each for one caller at a time. It runs no
-// goroutine: a caller waits for its answer. Its methods may be called from any goroutine.
+// cluster is a pool of connections to a Kafka cluster, each for one caller at a time. Its methods may be called from
+// any goroutine.
 type cluster struct {
-	dialer    *dialer
-	bootstrap []string
+	dialer  *dialer
+	brokers brokers
+	poller  *poller
 	// atOnce bounds the number of requests that with runs on one broker; 0 means no bound.
 	atOnce int
-	// disruptions counts broken connections, repeated writes and leader elections. A broker can't lose records
-	// without causing one.
+	// reached says that a broker has answered a request. Until then, a wrong URI is likelier than a restart.
+	reached atomic.Bool
+	// disruptions counts broken connections, repeated writes and leader elections. Each way in which a broker loses
+	// records causes one of those.
 	disruptions atomic.Int64
 
 	mu struct {
 		sync.Mutex
-		idle   map[string][]*conn
-		slots  map[string]chan struct{} // a token for each running request, if atOnce is set
-		known  []string                 // the brokers' addresses in the latest metadata
-		closed bool
+		idle    map[string][]*conn
+		slots   map[string]chan struct{} // a token for each running request, if atOnce is set
+		routers map[string]*router       // by topic
+		closed  bool
 	}
 }
 
@@ -56,13 +55,15 @@ func newCluster(c *Config) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	cl := &cluster{dialer: &dialer{network: firstNetwork(), tls: t, sasl: who}, bootstrap: c.Brokers}
-	cl.mu.idle, cl.mu.slots = map[string][]*conn{}, map[string]chan struct{}{}
+	cl := &cluster{dialer: &dialer{network: firstNetwork(), tls: t, sasl: who}, brokers: brokers{bootstrap: c.Brokers}}
+	cl.mu.idle, cl.mu.slots, cl.mu.routers = map[string][]*conn{}, map[string]chan struct{}{}, map[string]*router{}
+	cl.poller = newPoller(cl)
 	return cl, nil
 }
 
-// Close closes idle connections. Connections in use are closed after their request.
+// Close ends the polls, and closes idle connections. Connections in use are closed after their request.
 func (cl *cluster) Close() error {
+	cl.poller.close()
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	cl.mu.closed = true
@@ -73,6 +74,24 @@ func (cl *cluster) Close() error {
 	}
 	clear(cl.mu.idle)
 	return nil
+}
+
+func (cl *cluster) router(topic string) *router {
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	if cl.mu.routers[topic] == nil {
+		cl.mu.routers[topic] = &router{cluster: cl, topic: topic, asking: make(chan struct{}, 1)}
+	}
+	return cl.mu.routers[topic]
+}
+
+// lookUp returns a topic's present route, or the reason why it has none.
+func (cl *cluster) lookUp(ctx context.Context, topic string) (*route, error) {
+	r, err := cl.router(topic).get(ctx, time.Now(), "")
+	if err != nil {
+		return nil, err
+	}
+	return r, r.err
 }
 
 // with runs a request on a connection to addr, once fewer than atOnce others run there.
@@ -116,7 +135,7 @@ func (cl *cluster) run(ctx context.Context, addr string, do func(*conn) error) e
 	}
 	c, err := cl.dialer.dial(ctx, addr)
 	if err != nil {
-		return err
+		return cl.explainHangUp(err)
 	}
 	err = do(c)
 	if wasClosed(err) && cl.dialer.sasl.Mechanism == "" {
@@ -128,17 +147,49 @@ func (cl *cluster) run(ctx context.Context, addr string, do func(*conn) error) e
 	return cl.done(c, err)
 }
 
-// withAny runs a request on the first broker that answers.
-func (cl *cluster) withAny(ctx context.Context, do func(*conn) error) error {
+// explainHangUp gives a cause to a connection that the broker has ended before the first request, without a refusal.
+func (cl *cluster) explainHangUp(err error) error {
+	_, inHandshake := errors.AsType[*authError](err)
+	switch reached := cl.reached.Load(); {
+	case reached && inHandshake && (wasClosed(err) || errors.Is(err, io.ErrUnexpectedEOF)):
+		return errors.New(err.Error()) // the broker is shutting down, and the type would end the retries
+	case !reached && !inHandshake && (wasClosed(err) || tlsAlert(err)):
+		return fmt.Errorf("%w (%w)", errListener, err)
+	}
+	return err
+}
+
+// tlsAlert reports whether the broker ended a TLS connection. With TLS 1.3 it refuses a client's
+// certificate only after the handshake.
+func tlsAlert(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "remote error"
+}
+
+// tryEach calls do for one broker after the other, until it succeeds. It begins with first, unless that is "".
+func (cl *cluster) tryEach(ctx context.Context, first string, do func(addr string) error) error {
+	all := slices.DeleteFunc(cl.brokers.ordered(), func(addr string) bool { return addr == first })
+	if first != "" {
+		all = slices.Insert(all, 0, first)
+	}
 	var failures []error
-	for _, addr := range cl.addresses() {
-		err := cl.with(ctx, addr, do)
+	for _, addr := range all {
+		err := cl.try(ctx, addr, do)
 		if err == nil || ended(ctx) != nil {
 			return err
 		}
 		failures = append(failures, err)
 	}
 	return errors.Join(failures...)
+}
+
+// try calls do for a broker, and remembers whether that has failed.
+func (cl *cluster) try(ctx context.Context, addr string, do func(addr string) error) error {
+	err := do(addr)
+	if !errors.Is(err, context.Canceled) {
+		cl.brokers.note(addr, err == nil)
+	}
+	return err
 }
 
 // wasClosed reports whether err means that the connection was closed.
@@ -150,11 +201,10 @@ func wasClosed(err error) bool {
 func (cl *cluster) done(c *conn, err error) error {
 	if err != nil {
 		c.Close()
-		if !errors.Is(err, errOffset) { // an audit gets that after retention, and would cause the next one
-			cl.disruptions.Add(1)
-		}
+		cl.disruptions.Add(1)
 		return fmt.Errorf("broker %s: %w", c.addr, err)
 	}
+	cl.reached.Store(true)
 	cl.give(c)
 	return nil
 }
@@ -214,94 +264,21 @@ func (cl *cluster) ask(ctx context.Context, addr string, req protocol.Message) (
 
 // askAny sends a request to the first broker that answers.
 func (cl *cluster) askAny(ctx context.Context, req protocol.Message) (answer protocol.Message, err error) {
-	err = cl.withAny(ctx, func(c *conn) (err error) {
-		answer, err = c.roundTrip(ctx, req)
+	err = cl.tryEach(ctx, "", func(addr string) (err error) {
+		answer, err = cl.ask(ctx, addr, req)
 		return err
 	})
 	return answer, err
 }
 
-// addresses returns the brokers of the latest metadata in random order, followed by the URI's.
-func (cl *cluster) addresses() []string {
-	cl.mu.Lock()
-	known := slices.Clone(cl.mu.known)
-	cl.mu.Unlock()
-	rand.Shuffle(len(known), func(i, j int) { known[i], known[j] = known[j], known[i] })
-	for _, b := range cl.bootstrap {
-		if !slices.Contains(known, b) {
-			known = append(known, b)
-		}
-	}
-	return known
-}
-
-// metadata asks for a topic. The answer may contain an error code for the topic.
-func (cl *cluster) metadata(ctx context.Context, topic string) (*metadata.Response, error) {
-	return cl.describe(ctx, topic, false)
-}
-
-// describe is metadata. If rights is set, the answer also has the user's rights to the topic.
-func (cl *cluster) describe(ctx context.Context, topic string, rights bool) (*metadata.Response, error) {
-	request := &metadata.Request{TopicNames: []string{topic}, IncludeTopicAuthorizedOperations: rights}
-	answer, err := cl.askAny(ctx, request)
-	if err != nil {
-		return nil, err
-	}
-	r := answer.(*metadata.Response)
-	known := make([]string, 0, len(r.Brokers))
-	for _, b := range r.Brokers {
-		known = append(known, hostPort(b.Host, b.Port))
-	}
-	cl.mu.Lock()
-	cl.mu.known = known
-	cl.mu.Unlock()
-	if len(r.Topics) != 1 {
-		return nil, fmt.Errorf("asked for topic %s, the broker told of %d", topic, len(r.Topics))
-	}
-	return r, nil
-}
-
-// leader returns the address of a partition's leader.
-func (cl *cluster) leader(ctx context.Context, topic string, partition uint32) (string, error) {
-	m, err := cl.metadata(ctx, topic)
-	if err != nil {
-		return "", err
-	}
-	return leaderIn(m, topic, partition)
-}
-
-// leaderIn looks a partition's leader up in the metadata of its topic.
-func leaderIn(m *metadata.Response, topic string, partition uint32) (string, error) {
-	if err := code(m.Topics[0].ErrorCode); err != nil {
-		return "", fmt.Errorf("topic %s: %w", topic, err)
-	}
-	for _, p := range m.Topics[0].Partitions {
-		if uint32(p.PartitionIndex) != partition {
-			continue
-		}
-		for _, b := range m.Brokers {
-			if b.NodeID == p.LeaderID {
-				return hostPort(b.Host, b.Port), nil
-			}
-		}
-		return "", fmt.Errorf("topic %s, partition %d: %w", topic, partition, errNoLeader)
-	}
-	return "", fmt.Errorf("topic %s, partition %d: %w", topic, partition, errNoPartition)
-}
-
-// coordinator returns the address of the broker that issues a producer's epochs.
-func (cl *cluster) coordinator(ctx context.Context, transactionalID string) (string, error) {
-	answer, err := cl.askAny(ctx, &findcoordinator.Request{Key: transactionalID, KeyType: int8(kafkago.CoordinatorKeyTypeTransaction)})
-	if err != nil {
-		return "", err
-	}
-	r := answer.(*findcoordinator.Response)
-	if err := code(r.ErrorCode); err != nil {
-		return "", fmt.Errorf("coordinator of %s: %w", transactionalID, err)
-	}
-	return hostPort(r.Host, r.Port), nil
-}
-
-func hostPort(host string, port int32) string {
-	return net.JoinHostPort(host, strconv.Itoa(int(port)))
+// describe asks any broker for a topic, and for the user's rights to it. The answer may contain an error code for
+// the topic.
+func (cl *cluster) describe(ctx context.Context, topic string) (m *metadata.Response, err error) {
+	err = cl.tryEach(ctx, "", func(addr string) error {
+		return cl.with(ctx, addr, func(c *conn) (err error) {
+			m, err = c.describe(ctx, topic, true)
+			return err
+		})
+	})
+	return m, err
 }

@@ -5,8 +5,6 @@ import (
 	"testing"
 	"time"
 
-	kafkago "github.com/segmentio/kafka-go"
-
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
@@ -70,15 +68,7 @@ func TestCompacted(t *testing.T) {
 //zankv:test release
 func TestQuota(t *testing.T) {
 	b := startBroker(t, "", "quota.window.num=2\n")
-	r, err := b.admin().AlterClientQuotas(within(t, testkit.Patience), &kafkago.AlterClientQuotasRequest{Entries: []kafkago.AlterClientQuotaEntry{{
-		Entities: []kafkago.AlterClientQuotaEntity{{EntityType: "client-id", EntityName: clientID}},
-		Ops:      []kafkago.AlterClientQuotaOps{{Key: "producer_byte_rate", Value: 100_000}}}}})
-	if err == nil {
-		err = r.Entries[0].Error
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	b.setQuota(t, "producer_byte_rate", 100_000)
 	topic := topicOf(t)
 	g := target(1)
 	a, _, err := newSink(t, b, topic, "compression=none").open(within(t, testkit.Patience), g)

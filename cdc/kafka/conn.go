@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"reflect"
 	"time"
 
 	kafkago "github.com/segmentio/kafka-go"
@@ -140,14 +141,25 @@ func (c *conn) roundTrip(ctx context.Context, req protocol.Message) (protocol.Me
 	if err != nil {
 		return nil, err
 	}
-	frame, err := c.exchange(ctx, nil, maxAnswer, func(id int32) error {
+	frame, err := c.exchange(ctx, maxAnswer, func(id int32) error {
 		return protocol.WriteRequest(c, version, id, clientID, req)
 	})
 	if err != nil {
 		return nil, err
 	}
-	return readAnswer(frame, key, version)
+	answer, err := readAnswer(frame, key, version)
+	if err != nil {
+		return nil, err
+	}
+	// All of kafka-go's answers have this name for it, except those of a login, which have no such field.
+	if ms := reflect.ValueOf(answer).Elem().FieldByName("ThrottleTimeMs"); ms.IsValid() {
+		c.noteDelay(time.Duration(ms.Int()) * time.Millisecond)
+	}
+	return answer, nil
 }
+
+// noteDelay records that the broker reads no request from the connection for d, because of a quota.
+func (c *conn) noteDelay(d time.Duration) { c.mutedUntil = time.Now().Add(d) }
 
 // readAnswer decodes an answer. kafka-go trusts the lengths in it, and some of them make it panic.
 func readAnswer(frame []byte, key protocol.ApiKey, version int16) (answer protocol.Message, err error) {
@@ -165,21 +177,21 @@ func readAnswer(frame []byte, key protocol.ApiKey, version int16) (answer protoc
 // answerHeader is the size of an answer's length and number.
 const answerHeader = 8
 
-// exchange lets send write a request with the given number, and returns the answer's frame. The
-// frame is read into buf, which grows as needed, up to most bytes. The number is checked before
-// anything is decoded, because kafka-go would allocate whatever another protocol's bytes ask for.
-func (c *conn) exchange(ctx context.Context, buf []byte, most int, send func(id int32) error) ([]byte, error) {
+// exchange lets send write a request with the given number, and returns the answer's frame of up to
+// most bytes. The number is checked before anything is decoded, because kafka-go would allocate
+// whatever another protocol's bytes ask for.
+func (c *conn) exchange(ctx context.Context, most int, send func(id int32) error) ([]byte, error) {
 	defer c.bound(ctx)()
 	c.correlation++
 	if err := send(c.correlation); err != nil {
 		return nil, c.explain(ctx, err)
 	}
-	return c.answerTo(ctx, c.correlation, buf, most)
+	return c.answerTo(ctx, c.correlation, most)
 }
 
 // answerTo reads the next answer, which must be to the request with this number.
-func (c *conn) answerTo(ctx context.Context, request int32, buf []byte, most int) ([]byte, error) {
-	frame, err := c.frame(buf, most)
+func (c *conn) answerTo(ctx context.Context, request int32, most int) ([]byte, error) {
+	frame, err := c.frame(most)
 	if err != nil {
 		return nil, c.explain(ctx, err)
 	}
@@ -189,8 +201,8 @@ func (c *conn) answerTo(ctx context.Context, request int32, buf []byte, most int
 	return frame, nil
 }
 
-// frame reads one answer, including its length, into buf. buf grows as needed, up to most bytes.
-func (c *conn) frame(buf []byte, most int) ([]byte, error) {
+// frame reads one answer, including its length.
+func (c *conn) frame(most int) ([]byte, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(c.in, head[:]); err != nil {
 		return nil, err
@@ -199,10 +211,7 @@ func (c *conn) frame(buf []byte, most int) ([]byte, error) {
 	if n < 4 || n > uint32(most) {
 		return nil, fmt.Errorf("an answer of %d bytes: %w", n, errNotKafka)
 	}
-	if cap(buf) < int(n)+4 {
-		buf = make([]byte, n+4)
-	}
-	buf = buf[:n+4]
+	buf := make([]byte, n+4)
 	copy(buf, head[:])
 	_, err := io.ReadFull(c.in, buf[4:])
 	return buf, err

@@ -8,6 +8,7 @@ import (
 
 	kafkago "github.com/segmentio/kafka-go"
 	"github.com/segmentio/kafka-go/protocol/describeconfigs"
+	"github.com/segmentio/kafka-go/protocol/findcoordinator"
 
 	"github.com/zankv/zankv/cdc/changefeed"
 )
@@ -19,14 +20,28 @@ const (
 	transactionTopic    = "__transaction_state"
 	transactionReplicas = "transaction.state.log.replication.factor"
 
-	actionCoordinator = "Check that the brokers run. With fewer than three, set their " + transactionReplicas +
-		" and transaction.state.log.min.isr to at most their number, and restart them."
+	actionCoordinator = "check that the brokers run; with fewer than three, set their " + transactionReplicas +
+		" and transaction.state.log.min.isr to at most their number, and restart them"
 )
+
+// coordinator returns the address of the broker that issues a producer's epochs.
+func (cl *cluster) coordinator(ctx context.Context, transactionalID string) (string, error) {
+	request := &findcoordinator.Request{Key: transactionalID, KeyType: int8(kafkago.CoordinatorKeyTypeTransaction)}
+	answer, err := cl.askAny(ctx, request)
+	if err != nil {
+		return "", err
+	}
+	r := answer.(*findcoordinator.Response)
+	if err := code(r.ErrorCode); err != nil {
+		return "", fmt.Errorf("coordinator of %s: %w", transactionalID, err)
+	}
+	return hostPort(r.Host, r.Port), nil
+}
 
 // checkCoordinator refuses brokers that can't create the coordinator's topic. If they don't show their settings,
 // it leaves that to the writer.
 func (cl *cluster) checkCoordinator(ctx context.Context) error {
-	m, err := cl.metadata(ctx, transactionTopic)
+	m, err := cl.describe(ctx, transactionTopic)
 	if err != nil || len(m.Brokers) == 0 || !errors.Is(code(m.Topics[0].ErrorCode), kafkago.UnknownTopicOrPartition) {
 		return nil
 	}

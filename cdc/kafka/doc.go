@@ -71,17 +71,20 @@
 //  4. Memory is bounded, whatever a broker answers: every length is checked before memory is
 //     allocated. A stream holds memory only while it appends: one encoded and one compressed record
 //     batch. It takes both from the changefeeds' budget or from one of four slots (see memory).
+//  5. A reader skips nothing: it follows the leader with the highest epoch, waits for a quota, and
+//     fails if the partition has lost records that it has returned.
 //
 // Exactly-once delivery rests on Kafka's idempotent producer, without transactions. takeOver and
 // DESIGN.md explain how, and which broker settings it needs.
 //
 // Raw records. A RawClient serves callers with a format of their own, such as the replay between
-// clusters. It shares the URI, the connections and the record batches with the above, but it has no
-// keys, headers or fencing. Its polls run in goroutines, which Close waits for.
+// clusters. It shares the URI, the connections, the reader and the record batches with the above, but
+// it has no keys, headers or fencing.
 //
-// Concurrency: otherwise a call that starts goroutines waits for them.
-// A call waits at most until its context ends, and none of its requests is under way after it
-// returned. Sink and Topic may be used from any goroutine, a stream and a Reader from one at a time.
+// Concurrency: fetches run in goroutines, which Close waits for. Otherwise a call that starts
+// goroutines waits for them. A call waits at most until its context ends, and none of its other
+// requests is under way after it returned. Sink and Topic may be used from any goroutine, a stream
+// and a Reader from one at a time.
 //
 // Why not kafka-go's Transport, which its Client uses: it decodes answers in goroutines of its own,
 // and allocates what the lengths in them say. A port that isn't a broker's costs it gigabytes, and

@@ -1,7 +1,9 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -15,121 +17,187 @@ import (
 var (
 	errNoLeader    = errors.New("it has no leader now")
 	errLogin       = errors.New("it closes the connection at the first request: does it want a login (sasl=…)?")
+	errListener    = errors.New("it ends the connection at once")
 	errNoTopic     = errors.New("unknown topic")
 	errExpired     = errors.New("it closes the connection right after the login: has the token expired?")
 	errNoPartition = errors.New("the topic has no such partition")
 )
 
-// verdict is the meaning of an error for a changefeed.
+// verdict is the meaning of an error, for changefeeds and for a RawClient alike.
 type verdict struct {
 	code changefeed.Code
 	// retry says that the same request may succeed a little later.
 	retry  bool
-	final  bool
+	cause  cause
 	action string
 }
 
+// cause says whether somebody has to change the URI, the topic or the brokers' settings.
+type cause uint8
+
 const (
-	actionDown    = "Check that the brokers run and that this node reaches the addresses that they advertise (advertised.listeners)."
-	actionSlow    = "Check the brokers' load, disks and request queues, and whether they were stopped."
-	actionStorage = "Free or repair the brokers' disks, and bring replicas back until min.insync.replicas are in sync."
-	actionAuth    = "Check the mechanism and the user, password or token that the sink's URI names, " +
-		"the certificates, and the brokers' ACLs: Describe, DescribeConfigs, Write, " +
-		"Read and (if the topic is to be created) Create for the topic; Write and Describe for transactional ids that begin with zankv/."
-	actionTopic  = "Check the topic (kafka-topics --describe). Recreate it, or name another one in the sink's URI."
-	actionFenced = "Nothing, if the changefeed was taken over by another node. Otherwise check that no other " +
-		"process uses the same cluster id and changefeed id."
-	actionReopen = "Nothing: the stream is opened again, which finds out what the broker has."
-	actionLarge  = "Raise the topic's max.message.bytes; without that, smaller pieces are tried."
-	actionConfig = "Correct the sink's URI."
-	actionTime   = "Set the topic's message.timestamp.type=LogAppendTime, or raise its message.timestamp.before.max.ms and after.max.ms; check the clocks."
-	actionBug    = "Report it, with the broker's version."
+	// passing errors may end by themselves.
+	passing cause = iota
+	// setupAtFirst is setup until a broker has answered, and passing afterwards.
+	setupAtFirst
+	// setup errors last until somebody acts. A changefeed keeps trying, so that it notices that.
+	setup
+	// hopeless errors stop a changefeed, too.
+	hopeless
+)
+
+const (
+	actionDown    = "check that the brokers run, and that this machine reaches their advertised.listeners"
+	actionSlow    = "check the brokers' load, disks and request queues, the network, and whether they were stopped"
+	actionStorage = "free or repair the brokers' disks, and bring replicas back until min.insync.replicas are in sync"
+	actionGrant   = "grant the missing rights with kafka-acls.sh --add"
+	actionRights  = actionGrant + ": Describe, DescribeConfigs, Read and Write for the topic, and Create if it is missing"
+	actionLogin   = "check that tls, cert, key, sasl, user and the password or token fit the brokers' listener"
+	actionTopic   = "check the topic with kafka-topics.sh --describe; recreate it, or name another one in the URI"
+	actionFenced  = "nothing, if the changefeed was taken over by another node; otherwise check that no other " +
+		"process uses the same cluster id and changefeed id"
+	actionReopen = "nothing: the stream is opened again, which finds out what the broker has"
+	actionLarge  = "raise the topic's max.message.bytes; otherwise smaller pieces are tried"
+	actionConfig = "correct the URI"
+	actionTime   = "check the clocks; set the topic's message.timestamp.type=LogAppendTime, or raise its " +
+		"message.timestamp.before.max.ms and after.max.ms"
+	actionQuota = "raise the brokers' quota for this user, or for client id " + clientID
+	actionBug   = "if this repeats, check the broker's log, and report it with the broker's version"
+)
+
+var (
+	brokerDown    = verdict{changefeed.CodeBrokerDown, true, passing, actionDown}
+	brokerSlow    = verdict{changefeed.CodeBrokerSlow, true, passing, actionSlow}
+	brokerStorage = verdict{changefeed.CodeBrokerStorage, true, passing, actionStorage}
+	topicUnknown  = verdict{changefeed.CodeTopic, true, passing, actionTopic}
+	tooLarge      = verdict{changefeed.CodeMessageTooLarge, false, passing, actionLarge}
+	fenced        = verdict{changefeed.CodeFenced, false, passing, actionFenced}
+	outOfStep     = verdict{changefeed.CodeFenced, false, passing, actionReopen}
+	noRights      = verdict{changefeed.CodeBrokerAuth, false, setup, actionRights}
+	wrongLogin    = verdict{changefeed.CodeBrokerAuth, false, setup, actionLogin}
 )
 
 // verdicts has the verdicts on Kafka's error numbers. Any other number counts as an unknown
 // refusal.
 var verdicts = map[kafkago.Error]verdict{
-	kafkago.Unknown:                            {changefeed.CodeBrokerDown, true, false, actionSlow},
-	kafkago.InvalidMessage:                     {changefeed.CodeBrokerSlow, true, false, actionSlow},
-	kafkago.UnknownTopicOrPartition:            {changefeed.CodeTopic, true, false, actionTopic},
-	kafkago.UnknownTopicID:                     {changefeed.CodeTopic, true, false, actionTopic},
-	kafkago.LeaderNotAvailable:                 {changefeed.CodeBrokerDown, true, false, actionDown},
-	kafkago.NotLeaderForPartition:              {changefeed.CodeBrokerDown, true, false, actionDown},
-	kafkago.RequestTimedOut:                    {changefeed.CodeBrokerSlow, true, false, actionSlow},
-	kafkago.BrokerNotAvailable:                 {changefeed.CodeBrokerDown, true, false, actionDown},
-	kafkago.ReplicaNotAvailable:                {changefeed.CodeBrokerDown, true, false, actionDown},
-	kafkago.NetworkException:                   {changefeed.CodeBrokerDown, true, false, actionDown},
-	kafkago.GroupLoadInProgress:                {changefeed.CodeBrokerDown, true, false, actionDown},
-	kafkago.GroupCoordinatorNotAvailable:       {changefeed.CodeBrokerDown, true, false, actionCoordinator},
-	kafkago.NotCoordinatorForGroup:             {changefeed.CodeBrokerDown, true, false, actionDown},
-	kafkago.NotController:                      {changefeed.CodeBrokerDown, true, false, actionDown},
-	kafkago.ConcurrentTransactions:             {changefeed.CodeBrokerSlow, true, false, actionSlow},
-	kafkago.FencedLeaderEpoch:                  {changefeed.CodeBrokerDown, true, false, actionDown},
-	kafkago.UnknownLeaderEpoch:                 {changefeed.CodeBrokerDown, true, false, actionDown},
-	kafkago.OffsetNotAvailable:                 {changefeed.CodeBrokerDown, true, false, actionDown},
-	kafkago.ThrottlingQuotaExceeded:            {changefeed.CodeBrokerThrottled, true, false, "Raise the broker's quota for client id " + clientID + "."},
-	kafkago.NotEnoughReplicas:                  {changefeed.CodeBrokerStorage, true, false, actionStorage},
-	kafkago.NotEnoughReplicasAfterAppend:       {changefeed.CodeBrokerStorage, true, false, actionStorage},
-	kafkago.KafkaStorageError:                  {changefeed.CodeBrokerStorage, true, false, actionStorage},
-	kafkago.LogDirNotFound:                     {changefeed.CodeBrokerStorage, true, false, actionStorage},
-	kafkago.MessageSizeTooLarge:                {changefeed.CodeMessageTooLarge, false, false, actionLarge},
-	kafkago.RecordListTooLarge:                 {changefeed.CodeMessageTooLarge, false, false, actionLarge},
-	kafkago.InvalidProducerEpoch:               {changefeed.CodeFenced, false, false, actionFenced},
-	kafkago.ProducerFenced:                     {changefeed.CodeFenced, false, false, actionFenced},
-	kafkago.OutOfOrderSequenceNumber:           {changefeed.CodeFenced, false, false, actionReopen},
-	kafkago.DuplicateSequenceNumber:            {changefeed.CodeFenced, false, false, actionReopen},
-	kafkago.UnknownProducerId:                  {changefeed.CodeFenced, false, false, actionReopen},
-	kafkago.InvalidProducerIDMapping:           {changefeed.CodeFenced, false, false, actionReopen},
-	kafkago.TopicAuthorizationFailed:           {changefeed.CodeBrokerAuth, false, false, actionAuth},
-	kafkago.ClusterAuthorizationFailed:         {changefeed.CodeBrokerAuth, false, false, actionAuth},
-	kafkago.TransactionalIDAuthorizationFailed: {changefeed.CodeBrokerAuth, false, false, actionAuth},
-	kafkago.SASLAuthenticationFailed:           {changefeed.CodeBrokerAuth, false, false, actionAuth},
-	kafkago.UnsupportedSASLMechanism:           {changefeed.CodeBrokerAuth, false, false, actionAuth},
-	kafkago.IllegalSASLState: {changefeed.CodeBrokerAuth, false, false,
-		"The broker wants SASL: add sasl=…&user=…&password-file=… to the sink's URI."},
-	kafkago.InvalidTopic:           {changefeed.CodeTopic, false, true, actionTopic},
-	kafkago.InvalidPartitionNumber: {changefeed.CodeTopic, false, true, actionTopic},
-	kafkago.InvalidReplicationFactor: {changefeed.CodeTopic, false, false,
-		"Lower replication in the sink's URI to the number of brokers, or add brokers."},
-	kafkago.InvalidConfiguration: {changefeed.CodeSinkConfig, false, true, "Correct topic-config.… in the sink's URI."},
-	kafkago.PolicyViolation: {changefeed.CodeTopic, false, false,
-		"Create the topic manually as the brokers' policy wants it, with as many partitions as the namespace has."},
-	kafkago.InvalidTimestamp: {changefeed.CodeTopic, false, false, actionTime},
-	kafkago.InvalidRecord:    {changefeed.CodeTopic, false, false, actionTime},
+	kafkago.Unknown:                      {changefeed.CodeBrokerDown, true, passing, actionSlow},
+	kafkago.InvalidMessage:               brokerSlow,
+	kafkago.RequestTimedOut:              brokerSlow,
+	kafkago.ConcurrentTransactions:       brokerSlow,
+	kafkago.UnknownTopicOrPartition:      topicUnknown,
+	kafkago.UnknownTopicID:               topicUnknown,
+	kafkago.InconsistentTopicID:          topicUnknown,
+	kafkago.LeaderNotAvailable:           brokerDown,
+	kafkago.NotLeaderForPartition:        brokerDown,
+	kafkago.BrokerNotAvailable:           brokerDown,
+	kafkago.ReplicaNotAvailable:          brokerDown,
+	kafkago.ListenerNotFound:             brokerDown,
+	kafkago.NetworkException:             brokerDown,
+	kafkago.GroupLoadInProgress:          brokerDown,
+	kafkago.GroupCoordinatorNotAvailable: {changefeed.CodeBrokerDown, true, passing, actionCoordinator},
+	kafkago.NotCoordinatorForGroup:       brokerDown,
+	kafkago.NotController:                brokerDown,
+	kafkago.FencedLeaderEpoch:            brokerDown,
+	kafkago.UnknownLeaderEpoch:           brokerDown,
+	kafkago.OffsetNotAvailable:           brokerDown,
+	kafkago.ThrottlingQuotaExceeded:      {changefeed.CodeBrokerThrottled, true, passing, actionQuota},
+	kafkago.NotEnoughReplicas:            brokerStorage,
+	kafkago.NotEnoughReplicasAfterAppend: brokerStorage,
+	kafkago.KafkaStorageError:            brokerStorage,
+	kafkago.LogDirNotFound:               brokerStorage,
+	kafkago.MessageSizeTooLarge:          tooLarge,
+	kafkago.RecordListTooLarge:           tooLarge,
+	kafkago.InvalidProducerEpoch:         fenced,
+	kafkago.ProducerFenced:               fenced,
+	kafkago.OutOfOrderSequenceNumber:     outOfStep,
+	kafkago.DuplicateSequenceNumber:      outOfStep,
+	kafkago.UnknownProducerId:            outOfStep,
+	kafkago.InvalidProducerIDMapping:     outOfStep,
+	kafkago.TopicAuthorizationFailed:     noRights,
+	kafkago.ClusterAuthorizationFailed:   noRights,
+	kafkago.SASLAuthenticationFailed:     wrongLogin,
+	kafkago.UnsupportedSASLMechanism:     wrongLogin,
+	kafkago.InvalidTopic:                 {changefeed.CodeTopic, false, hopeless, actionTopic},
+	kafkago.InvalidPartitionNumber:       {changefeed.CodeTopic, false, hopeless, actionTopic},
+	kafkago.InvalidTimestamp:             {changefeed.CodeTopic, false, setup, actionTime},
+	kafkago.InvalidRecord:                {changefeed.CodeTopic, false, passing, actionTime},
+	kafkago.TransactionalIDAuthorizationFailed: {changefeed.CodeBrokerAuth, false, setup,
+		actionGrant + ": Write and Describe for transactional ids that begin with zankv/"},
+	kafkago.InvalidTransactionTimeout: {changefeed.CodeSinkConfig, false, setup,
+		"raise the brokers' transaction.max.timeout.ms to at least a minute"},
+	kafkago.UnsupportedCompressionType: {changefeed.CodeSinkConfig, false, setup,
+		"set compression in the URI to a codec that the brokers take, or to none"},
+	kafkago.IllegalSASLState: {changefeed.CodeBrokerAuth, false, setup,
+		"the broker wants SASL: add sasl=…&user=…&password-file=… to the URI"},
+	kafkago.InvalidReplicationFactor: {changefeed.CodeTopic, false, setup,
+		"set replication in the URI to at most the number of brokers, or add brokers"},
+	kafkago.InvalidConfiguration: {changefeed.CodeSinkConfig, false, hopeless,
+		"correct the topic-config options in the URI"},
+	kafkago.PolicyViolation: {changefeed.CodeTopic, false, setup,
+		"create the topic manually as the brokers require, with as many partitions as the namespace has"},
+}
+
+// ownVerdicts has the verdicts on this package's errors. The first that an error wraps counts.
+var ownVerdicts = []struct {
+	err error
+	verdict
+}{
+	// A broker that is shutting down causes these two as well.
+	{errLogin, verdict{changefeed.CodeBrokerAuth, true, setupAtFirst, actionLogin}},
+	{errExpired, verdict{changefeed.CodeBrokerAuth, true, passing, "renew the token, and check the clocks"}},
+	{errListener, verdict{changefeed.CodeBrokerDown, true, setupAtFirst, actionLogin}},
+	{errNotKafka, verdict{changefeed.CodeSinkConfig, false, setup, "correct the address or the option tls in the URI"}},
+	{errCorrupt, verdict{changefeed.CodeCorrupt, false, setup,
+		"compare the topic's replicas; if none is intact, delete the topic, or name another one in the URI"}},
+	{errOffset, verdict{changefeed.CodeTopic, false, passing,
+		"if the records have expired, raise the topic's retention.ms and retention.bytes"}},
+	{errTruncated, verdict{changefeed.CodeTopic, false, passing,
+		"read it again; to prevent this, set unclean.leader.election.enable=false and min.insync.replicas=2"}},
+	{errReadQuota, verdict{changefeed.CodeBrokerThrottled, false, passing,
+		actionQuota + ": consumer_byte_rate, request_percentage. A record batch must fit into ten seconds of it"}},
+	{errNoPartition, verdict{changefeed.CodeTopic, false, setup, actionTopic}},
+	{errNoTopic, verdict{changefeed.CodeTopic, false, passing, actionTopic}},
 }
 
 // judge returns the verdict on a request's error.
 func judge(err error) verdict {
-	var refused kafkago.Error
-	var auth *authError
-	var noToken *tokenError
-	var already *changefeed.Error
-	switch {
-	case errors.As(err, &already):
-		return verdict{already.Code, false, already.Final, already.Action}
-	case errors.As(err, &noToken):
-		return verdict{changefeed.CodeBrokerAuth, noToken.temporary, false, actionToken}
-	case errors.As(err, &auth):
-		return verdict{changefeed.CodeBrokerAuth, false, false, actionAuth}
-	case errors.As(err, &refused):
-		if v, ok := verdicts[refused]; ok {
-			return v
-		}
-		return verdict{changefeed.CodeInternal, false, false, actionBug}
-	case errors.Is(err, errLogin), errors.Is(err, errExpired): // or the broker was shutting down
-		return verdict{changefeed.CodeBrokerAuth, true, false, actionAuth}
-	case errors.Is(err, errNotKafka):
-		return verdict{changefeed.CodeSinkConfig, false, false, actionConfig}
-	case errors.Is(err, errCorrupt):
-		return verdict{changefeed.CodeCorrupt, false, false, "Compare the topic's replicas; if none is whole, name another topic in the sink's URI."}
-	case errors.Is(err, errOffset):
-		return verdict{changefeed.CodeTopic, false, false, "Begin where the topic begins: what was before has expired (retention.ms, retention.bytes)."}
-	case errors.Is(err, errNoPartition), errors.Is(err, errNoTopic):
-		return verdict{changefeed.CodeTopic, false, false, actionTopic}
-	case answerOverdue(err):
-		return verdict{changefeed.CodeBrokerSlow, true, false, actionSlow}
+	if already, ok := errors.AsType[*changefeed.Error](err); ok {
+		return verdict{already.Code, false, passing, already.Action}
 	}
-	return verdict{changefeed.CodeBrokerDown, true, false, actionDown}
+	if v, ok := judgeLogin(err); ok {
+		return v
+	}
+	if refused, ok := errors.AsType[kafkago.Error](err); ok {
+		return cmp.Or(verdicts[refused], verdict{changefeed.CodeInternal, false, passing, actionBug})
+	}
+	for _, own := range ownVerdicts {
+		if errors.Is(err, own.err) {
+			return own.verdict
+		}
+	}
+	if answerOverdue(err) {
+		return brokerSlow
+	}
+	return brokerDown
+}
+
+// judgeLogin returns the verdict on an error of TLS, SASL or the token endpoint. ok is false for other errors.
+func judgeLogin(err error) (v verdict, ok bool) {
+	noToken, _ := errors.AsType[*tokenError](err)
+	_, ok = errors.AsType[*authError](err)
+	_, refused := errors.AsType[kafkago.Error](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	switch v = wrongLogin; {
+	case noToken != nil && noToken.temporary:
+		return verdict{v.code, true, passing, actionToken}, true
+	case noToken != nil:
+		return verdict{v.code, false, setupAtFirst, actionToken}, true
+	case untrusted:
+		v.action = "name the brokers' certificate authority with ca=FILE, and check server-name"
+	case !refused:
+		v.cause = setupAtFirst
+	}
+	return v, ok
 }
 
 // answerOverdue reports whether a connected broker doesn't answer. It returns false if the broker
@@ -154,5 +222,8 @@ func problem(err error, format string, args ...any) *changefeed.Error {
 	case changefeed.CodeBrokerThrottled:
 		stage = changefeed.StageQuota
 	}
-	return &changefeed.Error{Stage: stage, Code: v.code, Final: v.final, What: fmt.Sprintf(format, args...), Action: v.action, Err: err}
+	return &changefeed.Error{
+		Stage: stage, Code: v.code, Final: v.cause == hopeless, What: fmt.Sprintf(format, args...), Action: v.action,
+		Err: err,
+	}
 }

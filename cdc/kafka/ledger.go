@@ -15,6 +15,7 @@ import (
 // the reasons. Its methods may be called from any goroutine.
 type ledger struct {
 	cluster *cluster
+	meter   *changefeed.Meter
 
 	mu struct {
 		sync.Mutex
@@ -24,8 +25,8 @@ type ledger struct {
 	}
 }
 
-func newLedger(cl *cluster, receipts map[place]receipt) *ledger {
-	l := &ledger{cluster: cl}
+func newLedger(cl *cluster, meter *changefeed.Meter, receipts map[place]receipt) *ledger {
+	l := &ledger{cluster: cl, meter: meter}
 	l.mu.receipts = map[place]receipt{}
 	maps.Copy(l.mu.receipts, receipts)
 	return l
@@ -96,7 +97,7 @@ func (l *ledger) verify(ctx context.Context, at place, r receipt, topic uint32) 
 	if r.checked == disruptions {
 		return nil
 	}
-	switch lost, err := l.cluster.hasLost(ctx, at, r); {
+	switch lost, err := l.cluster.hasLost(ctx, at, r, l.meter); {
 	case errors.Is(err, errNoTopic):
 		return l.loseTopic(at, r)
 	case err != nil:

@@ -27,13 +27,14 @@ type listing struct {
 	lacks string          // see message.Listing
 	// lineage is set if keys have come from other partitions of the namespace, whose numbers their records have.
 	lineage *changefeed.Lineage
+	meter   *changefeed.Meter // may be nil
 	// relyOn, if set, gets the last batch with a listed record of each partition.
 	relyOn func(context.Context, place, receipt) error
 }
 
 // List implements message.Lister.
 func (s *stream) List(ctx context.Context) (message.Listing, error) {
-	l := &listing{sink: s.sink, own: s.id, ends: map[place]int64{}}
+	l := &listing{sink: s.sink, own: s.id, ends: map[place]int64{}, meter: s.meter}
 	return l.read, l.add(ctx, place{s.topic, s.partition})
 }
 
@@ -49,6 +50,7 @@ func (a *spread) List(ctx context.Context) (message.Listing, error) {
 func (a *spread) listing(ctx context.Context) (*listing, error) {
 	t := &a.target
 	l := &listing{sink: a.sink, ends: map[place]int64{}, own: identityOf(t), lineage: t.Lineage, relyOn: a.relyOn}
+	l.meter = t.Meter
 	own, _ := home(t)
 	topics, err := l.topics(ctx)
 	if err != nil {
@@ -140,7 +142,7 @@ func (l *listing) partition(ctx context.Context, at place, end int64, visit func
 			return err
 		}
 	}
-	c := batchReader{cluster: l.sink.cluster, topic: at.topic, partition: at.partition}
+	c := batchReader{cluster: l.sink.cluster, topic: at.topic, partition: at.partition, meter: l.meter}
 	defer c.close()
 	first, err := c.first(ctx)
 	if err != nil {

@@ -27,8 +27,8 @@ const (
 	// assumedLifetime is that of a token for which the endpoint names none.
 	assumedLifetime = time.Minute
 
-	actionToken = "Check login-url, login-ca, client-id, the client's secret, scope and audience in the URI, " +
-		"and that this machine reaches the token endpoint."
+	actionToken = "check login-url, login-ca, client-id, the client's secret, scope and audience in the URI, " +
+		"and that this machine reaches the token endpoint"
 )
 
 // tokenError says that the token endpoint issued no token. It doesn't wrap its cause, which would

@@ -52,7 +52,7 @@ func (c *conn) produce(topic string, partition uint32, version int16, batch []by
 
 // produced reads the answer to the Produce request with this number.
 func (c *conn) produced(ctx context.Context, request int32, version int16) (produced, error) {
-	frame, err := c.answerTo(ctx, request, nil, maxAnswer)
+	frame, err := c.answerTo(ctx, request, maxAnswer)
 	if err != nil {
 		return produced{}, err
 	}

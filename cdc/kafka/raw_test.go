@@ -170,7 +170,7 @@ func TestRawRecreatedTopic(t *testing.T) {
 	succeeds(t, err)
 	_, err = w.Append(ctx, numbered(0, 5, "new")...)
 	succeeds(t, err)
-	testkit.Eventually(t, "the id to be due", func() bool { return time.Since(read.opened) > trustFor })
+	testkit.Eventually(t, "the id to be due", func() bool { return time.Since(read.opened) > readersTrust })
 	_, err = read.Reader(0, 2, 0).Next(ctx, testkit.Patience)
 	failsWith(t, err, ErrNoTopic, "created again")
 }

@@ -48,11 +48,10 @@ func (c *RawClient) Check(ctx context.Context, needs ...RawNeeds) error {
 // checkTopic returns the rights that are missing for a topic. If there are none, it checks the
 // topic's shape.
 func (c *RawClient) checkTopic(ctx context.Context, need *RawNeeds) (lacks []string, err error) {
-	m, err := c.cluster.describe(ctx, need.Topic, true)
+	m, err := c.cluster.describe(ctx, need.Topic)
 	if err != nil {
 		return nil, err
 	}
-	c.reached.Store(true)
 	topic := &m.Topics[0]
 	refused := code(topic.ErrorCode)
 	if refused == kafkago.TopicAuthorizationFailed { // whether the topic exists is hidden

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"maps"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	kafkago "github.com/segmentio/kafka-go"
 
+	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/sinkuri"
 )
 
@@ -35,10 +35,8 @@ const (
 type RawClient struct {
 	config  *Config
 	cluster *cluster
-	poller  *poller
 	buffers sync.Pool     // *buffers
 	codecs  chan struct{} // a token for each codec in use
-	reached atomic.Bool   // a broker has answered
 }
 
 // NewRawClient returns a client for kafka://BROKER[,BROKER…]/TOPIC[?OPTIONS]. The options are a
@@ -57,7 +55,7 @@ func NewRawClient(uri string) (*RawClient, error) {
 		return nil, err
 	}
 	cl.atOnce = rawRequests
-	return &RawClient{config: c, cluster: cl, poller: newPoller(cl), codecs: make(chan struct{}, rawCodecs)}, nil
+	return &RawClient{config: c, cluster: cl, codecs: make(chan struct{}, rawCodecs)}, nil
 }
 
 func parseRawURI(uri string) (*Config, error) {
@@ -94,9 +92,14 @@ func parseRawURI(uri string) (*Config, error) {
 func (c *RawClient) Topic() string { return c.config.Template }
 
 // Close ends the polls and closes the connections.
-func (c *RawClient) Close() error {
-	c.poller.close()
-	return c.cluster.Close()
+func (c *RawClient) Close() error { return c.cluster.Close() }
+
+// Throttled returns an error that names the quota, if one has lately delayed the client's readers for some seconds.
+func (c *RawClient) Throttled() *changefeed.Error {
+	if c.cluster.poller.quota.delaying() < noticeAfter {
+		return nil
+	}
+	return problem(errReadQuota, "the topics of %s are read slowly", c.Topic())
 }
 
 // RawNeeds says what a caller needs of a topic.
@@ -118,9 +121,9 @@ func (c *RawClient) Open(ctx context.Context, need RawNeeds) (*RawTopic, error) 
 	if err := c.Check(ctx, need); err != nil {
 		return nil, err
 	}
-	t := &RawTopic{client: c, name: need.Topic, asking: make(chan struct{}, 1)}
+	t := &RawTopic{client: c, name: need.Topic}
 	err := c.retry(ctx, func(ctx context.Context) error {
-		v, err := t.lookUp(ctx)
+		r, err := c.cluster.lookUp(ctx, need.Topic)
 		switch {
 		case errors.Is(err, kafkago.UnknownTopicOrPartition) && need.Create && c.config.Create:
 			return c.create(ctx, &need, false)
@@ -131,8 +134,7 @@ func (c *RawClient) Open(ctx context.Context, need RawNeeds) (*RawTopic, error) 
 		case err != nil:
 			return err
 		}
-		t.id, t.partitions, t.opened = v.id, uint32(len(v.metadata.Topics[0].Partitions)), time.Now()
-		t.view.Store(v)
+		t.id, t.partitions, t.opened = r.id, r.partitions(), time.Now()
 		limit, err := c.checkShape(ctx, &need, t.partitions)
 		t.limit.Store(int64(limit))
 		return err
@@ -153,10 +155,9 @@ func (c *RawClient) create(ctx context.Context, need *RawNeeds, dry bool) error 
 	return c.cluster.create(ctx, &config, need.Topic, cmp.Or(need.Partitions, 1), dry)
 }
 
-// retry repeats do while a retry can help. The package's retry takes a failed handshake as
-// final. After the first contact it is more likely a broker that is shutting down.
+// retry repeats do while a retry can help. It gives up sooner if no broker has answered yet.
 func (c *RawClient) retry(ctx context.Context, do func(context.Context) error) error {
-	if !c.reached.Load() {
+	if !c.cluster.reached.Load() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, firstPatience)
 		defer cancel()
@@ -164,10 +165,7 @@ func (c *RawClient) retry(ctx context.Context, do func(context.Context) error) e
 	hangUps := 0
 	return retry(ctx, nil, func(ctx context.Context) error {
 		err := do(ctx)
-		switch reached := c.reached.Load(); {
-		case reached && brokenHandshake(err):
-			return errors.New(err.Error()) // without the type that makes it final
-		case !reached && errors.Is(err, errLogin):
+		if errors.Is(err, errLogin) && !c.cluster.reached.Load() {
 			if hangUps++; hangUps == loginHangUps {
 				return &authError{err}
 			}

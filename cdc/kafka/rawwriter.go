@@ -138,9 +138,11 @@ func (w *RawWriter) write(ctx context.Context, batches []rawBatch) error {
 			return answer.err()
 		},
 	}
-	err := t.onLeader(ctx, w.partition, w.retrying, func(ctx context.Context, leader string) error {
-		return r.send(ctx, t.client.cluster, leader)
-	})
+	call := leaderCall{
+		cluster: t.client.cluster, place: place{t.name, w.partition}, vet: t.vet, onRetry: w.retrying,
+		trust: readersTrust, // for the topic's id
+	}
+	err := call.run(ctx, func(ctx context.Context, to leader) error { return r.send(ctx, call.cluster, to.addr) })
 	if err != nil {
 		if judge(err).code == changefeed.CodeMessageTooLarge {
 			t.lowerLimit(ctx, batches[r.stored].size)

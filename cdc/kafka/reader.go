@@ -10,8 +10,9 @@ import (
 	"github.com/zankv/zankv/cdc/message"
 )
 
-// followWait is how long one request waits for new records.
-const followWait = 500 * time.Millisecond
+// quotaPatience is how long a Reader waits for one record batch under a quota. A broker never serves a batch that
+// exceeds the quota of ten seconds, and a tool should say so.
+const quotaPatience = 2 * time.Minute
 
 // Topic reads a topic that a changefeed writes. Its methods may be called from any goroutine.
 type Topic struct {
@@ -33,12 +34,11 @@ func OpenTopic(ctx context.Context, c *Config, cluster, namespace string) (*Topi
 	}
 	t := &Topic{name: name, cluster: cl}
 	err = retry(ctx, nil, func(ctx context.Context) error {
-		m, err := cl.metadata(ctx, name)
-		if err != nil {
-			return err
+		r, err := cl.lookUp(ctx, name)
+		if err == nil {
+			t.partitions = r.partitions()
 		}
-		t.partitions = uint32(len(m.Topics[0].Partitions))
-		return code(m.Topics[0].ErrorCode)
+		return err
 	})
 	if err != nil {
 		cl.Close()
@@ -135,18 +135,16 @@ func (r *Reader) start(ctx context.Context) (err error) {
 // advance waits for the next batch.
 func (r *Reader) advance(ctx context.Context) error {
 	for {
-		ok, err := r.batches.batch(ctx, followWait)
-		if err != nil || ok && !r.batches.info.control {
+		if ok, err := r.batches.buffered(); ok || err != nil {
 			return err
 		}
-		if ok {
-			r.batches.records.close()
-		}
-		if r.to >= 0 && r.batches.offset >= r.to {
-			return nil
-		}
-		if err := ctx.Err(); err != nil {
+		answered, err := r.batches.fetch(ctx, time.After(quotaPatience))
+		if err != nil {
 			return err
+		}
+		if !answered && r.batches.delayed() && r.batches.cluster.poller.quota.delaying() >= quotaPatience {
+			r.batches.close()
+			return errReadQuota
 		}
 	}
 }
@@ -155,8 +153,7 @@ func (r *Reader) problem(err error) error {
 	if err == io.EOF {
 		return err
 	}
-	e := problem(err, "partition %d of topic %s: reading it", r.batches.partition, r.batches.topic)
-	return e
+	return problem(err, "partition %d of topic %s: reading it", r.batches.partition, r.batches.topic)
 }
 
 // Offset returns the last message's offset.

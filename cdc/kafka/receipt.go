@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	kafkago "github.com/segmentio/kafka-go"
+
 	"github.com/zankv/zankv/cdc/changefeed"
 )
 
@@ -38,10 +40,11 @@ func (p producer) hash() uint32 {
 // hasLost reports whether a partition has lost a receipt's batch. Compaction and retention aren't losses: they leave
 // the batch's offsets unused. After a loss the partition ends earlier, or another batch has these offsets.
 // A deleted topic gives errNoTopic.
-func (cl *cluster) hasLost(ctx context.Context, at place, r receipt) (bool, error) {
-	c := batchReader{cluster: cl, topic: at.topic, partition: at.partition, offset: r.next - 1, established: true}
+func (cl *cluster) hasLost(ctx context.Context, at place, r receipt, m *changefeed.Meter) (bool, error) {
+	c := batchReader{cluster: cl, topic: at.topic, partition: at.partition, offset: r.next - 1, bytes: 1, meter: m}
+	c.vet = refuseMissing
 	defer c.close()
-	found, err := c.batch(ctx, 0)
+	found, err := c.batch(ctx)
 	switch {
 	case err != nil && !errors.Is(err, errOffset):
 		return false, err
@@ -50,6 +53,14 @@ func (cl *cluster) hasLost(ctx context.Context, at place, r receipt) (bool, erro
 	}
 	end, err := c.end(ctx)
 	return end < r.next, err
+}
+
+// refuseMissing fails with errNoTopic instead of waiting for a topic that all brokers should know.
+func refuseMissing(r *route) error {
+	if errors.Is(r.err, kafkago.UnknownTopicOrPartition) {
+		return errNoTopic
+	}
+	return nil
 }
 
 // Saved receipts are text, the newest first, separated by spaces:

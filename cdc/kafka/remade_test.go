@@ -23,7 +23,7 @@ func awaitTopic(t *testing.T, b *broker, topic string, want error) {
 	t.Helper()
 	cl := newSink(t, b, topic, "").cluster
 	testkit.Eventually(t, "the broker's metadata", func() bool {
-		m, err := cl.metadata(t.Context(), topic)
+		m, err := cl.describe(t.Context(), topic)
 		succeeds(t, err)
 		return code(m.Topics[0].ErrorCode) == want
 	})

@@ -43,6 +43,8 @@ type script struct {
 	offset int64
 	// stopped makes the broker read Produce requests without answering them.
 	stopped bool
+	// fetchDelay, if it isn't 0, is the whole answer to every Fetch request.
+	fetchDelay time.Duration
 
 	mu       sync.Mutex
 	produced [][]byte
@@ -90,17 +92,21 @@ func (sc *script) serve(c net.Conn) {
 	}
 }
 
-// nothing returns the answer to a Fetch without records, in version 4.
+// nothing returns the answer to a Fetch without records, in version 8.
 func (sc *script) nothing(id int32) []byte {
 	sc.mu.Lock()
 	sc.fetches++
 	sc.mu.Unlock()
 	b := be.AppendUint32(make([]byte, 4), uint32(id))
-	b = be.AppendUint32(b, 0) // throttled
-	b = append(be.AppendUint32(b, 1), 0, 1, 't')
-	b = be.AppendUint32(be.AppendUint32(b, 1), 0)
-	b = be.AppendUint64(be.AppendUint64(be.AppendUint16(b, 0), 0), 0)
-	b = be.AppendUint32(be.AppendUint32(b, 0), 0)
+	b = be.AppendUint32(b, uint32(sc.fetchDelay.Milliseconds()))
+	b = append(b, make([]byte, 2+4)...) // no error, no session
+	if sc.fetchDelay > 0 {
+		b = be.AppendUint32(b, 0)
+	} else {
+		b = append(be.AppendUint32(b, 1), 0, 1, 't')
+		b = be.AppendUint32(b, 1)
+		b = append(b, make([]byte, 4+2+3*8+4+4)...) // partition 0, without an error, offsets and records
+	}
 	be.PutUint32(b, uint32(len(b)-4))
 	return b
 }
@@ -111,7 +117,7 @@ func (sc *script) answer(m protocol.Message, request []byte) protocol.Message {
 		return &listoffsets.Response{Topics: []listoffsets.ResponseTopic{{Topic: "t", Partitions: []listoffsets.ResponsePartition{{}}}}}
 	case *apiversions.Request:
 		return &apiversions.Response{ApiKeys: []apiversions.ApiKeyResponse{{ApiKey: int16(protocol.Produce), MinVersion: 3, MaxVersion: 8},
-			{ApiKey: int16(protocol.Fetch), MinVersion: 4, MaxVersion: 4}, {ApiKey: int16(protocol.ListOffsets), MinVersion: 1, MaxVersion: 5},
+			{ApiKey: int16(protocol.Fetch), MinVersion: 8, MaxVersion: 8}, {ApiKey: int16(protocol.ListOffsets), MinVersion: 1, MaxVersion: 5},
 			{ApiKey: int16(protocol.Metadata), MinVersion: 4, MaxVersion: 8}}}
 	case *metadata.Request:
 		return &metadata.Response{Brokers: []metadata.ResponseBroker{{NodeID: 1, Host: "scripted", Port: 1}},
@@ -132,13 +138,11 @@ func (sc *script) answer(m protocol.Message, request []byte) protocol.Message {
 // stream returns a stream that is connected to the script.
 func (sc *script) stream() *stream {
 	g := target(1)
-	cl := &cluster{dialer: &dialer{network: sc.dial}, bootstrap: []string{"scripted:1"}}
-	cl.mu.idle = map[string][]*conn{}
 	s, err := New(&Config{Brokers: []string{"scripted:1"}}, nil)
 	if err != nil {
 		panic(err)
 	}
-	s.cluster = cl
+	s.cluster.dialer.network = sc.dial
 	return &stream{sink: s, topic: "t", id: identity{changefeed: "x"}, budget: g.Budget, meter: g.Meter,
 		encoder: newRecordEncoder(identity{}, false), limit: 10_000,
 		producer: producer{id: 1, epoch: 2, sequence: 3}, renewed: time.Now()}

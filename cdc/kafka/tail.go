@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"time"
 
-	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/message"
 )
@@ -173,25 +171,10 @@ func (t *tail) fenced(p producer) {
 	t.writer = noProducer
 }
 
-// awaitHighWatermark waits after an empty fetch although acknowledged records follow. A new leader doesn't
-// show all of them before its followers have fetched from it. If this were taken for the end, the
-// stream would continue too early. since is when the wait began.
-func (c *batchReader) awaitHighWatermark(ctx context.Context, since *time.Time, to int64) error {
-	if since.IsZero() {
-		*since = time.Now()
-	}
-	if time.Since(*since) < patience {
-		_ = wait.For(ctx, firstPause) // the next request reports the context's end
-		return ctx.Err()
-	}
-	return &changefeed.Error{Stage: changefeed.StageBroker, Code: changefeed.CodeBrokerDown, Action: actionDown,
-		What: fmt.Sprintf("the leader of partition %d of topic %s shows nothing from offset %d on, though everything up to %d was acknowledged", c.partition, c.topic, c.offset, to)}
-}
-
 // scan reads the offsets from from to before to into a tail, and returns the partition's first
 // offset.
 func (s *stream) scan(ctx context.Context, t *tail, from, to int64) (first int64, err error) {
-	c := batchReader{cluster: s.sink.cluster, topic: s.topic, partition: s.partition, offset: from}
+	c := batchReader{cluster: s.sink.cluster, topic: s.topic, partition: s.partition, offset: from, meter: s.meter}
 	defer c.close()
 	first, err = c.first(ctx)
 	if err != nil {
@@ -202,22 +185,4 @@ func (s *stream) scan(ctx context.Context, t *tail, from, to int64) (first int64
 		return 0, problem(err, "partition %d of topic %s: reading its end", s.partition, s.topic)
 	}
 	return first, nil
-}
-
-// each calls visit for each batch before the offset to, and stops at the first error.
-func (c *batchReader) each(ctx context.Context, to int64, visit func() error) error {
-	var hidden time.Time
-	for c.offset < to {
-		shown, err := c.batch(ctx, 0)
-		switch {
-		case err == nil && shown:
-			hidden, err = time.Time{}, visit()
-		case err == nil:
-			err = c.awaitHighWatermark(ctx, &hidden, to)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -91,7 +91,7 @@ func (s *stream) takeOver(ctx context.Context) (*tail, error) {
 // noProducer it gets a new owner's.
 func (s *stream) initProducer(ctx context.Context, id int64, epoch int16) error {
 	tid := transactionalID(s.id)
-	err := s.retry(ctx, func(ctx context.Context) error {
+	err := retry(ctx, s.retrying, func(ctx context.Context) error {
 		addr, err := s.sink.cluster.coordinator(ctx, tid)
 		if err != nil {
 			return err
@@ -111,6 +111,7 @@ func (s *stream) initProducer(ctx context.Context, id int64, epoch int16) error 
 	if err != nil {
 		return problem(err, "partition %d of topic %s: asking for a producer epoch for %s", s.partition, s.topic, tid)
 	}
+	s.meter.Trying.Store(nil)
 	s.renewed, s.depth = time.Now(), depth{}
 	return nil
 }

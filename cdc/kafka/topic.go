@@ -42,8 +42,6 @@ type shape struct {
 	limit            int // of a record batch, in bytes
 	// partitions are the numbers of the topic's partitions.
 	partitions []int
-	// elections is the sum of their leader epochs.
-	elections int64
 }
 
 // ensureTopic checks that the topic has at least as many partitions as least says, and returns its
@@ -64,11 +62,8 @@ func (cl *cluster) ensureTopic(ctx context.Context, c *Config, topic string, lea
 
 // tryTopic is one attempt of ensureTopic.
 func (cl *cluster) tryTopic(ctx context.Context, c *Config, topic string, least, partitions uint32) (shape, error) {
-	known, err := cl.metadata(ctx, topic)
-	if err != nil {
-		return shape{}, err
-	}
-	switch refused := code(known.Topics[0].ErrorCode); {
+	found, refused := cl.lookUp(ctx, topic)
+	switch {
 	case refused == kafkago.UnknownTopicOrPartition && c.Create:
 		return shape{}, cl.create(ctx, c, topic, partitions, false)
 	case refused == kafkago.UnknownTopicOrPartition:
@@ -78,19 +73,16 @@ func (cl *cluster) tryTopic(ctx context.Context, c *Config, topic string, least,
 	case refused != nil:
 		return shape{}, refused
 	}
-	if n := len(known.Topics[0].Partitions); n < int(least) {
+	if n := found.partitions(); n < least {
 		return shape{}, &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeTopic, Final: true,
 			What: fmt.Sprintf("topic %s has %d partitions, the namespace %d", topic, n, least), Err: errFewPartitions,
 			Action: fmt.Sprintf("Name another topic in the sink's URI, or add partitions to this one: kafka-topics.sh --alter --topic %s --partitions %d.", topic, least)}
 	}
 	s, err := cl.shapeOf(ctx, c, topic)
-	for n, p := range known.Topics[0].Partitions {
-		s.elections += int64(p.LeaderEpoch)
+	for n := range found.leaders {
 		s.partitions = append(s.partitions, n)
 	}
-	if err == nil {
-		s.id, err = cl.topicID(ctx, topic)
-	}
+	s.id = found.id
 	return s, err
 }
 

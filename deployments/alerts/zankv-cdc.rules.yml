@@ -117,7 +117,7 @@ groups:
           severity: warning
         annotations:
           summary: "Changefeed {{ $labels.changefeed }}, partition {{ $labels.partition }}, is throttled by the broker {{ $value | humanizePercentage }} of the time"
-          action: "Raise the broker's quota of this client: producer_byte_rate, request_percentage."
+          action: "Raise the broker's quota of this client: producer_byte_rate, consumer_byte_rate, request_percentage."
 
       - alert: ZanKVChangefeedMemoryFull
         expr: zankv_changefeed_memory_used_bytes / zankv_changefeed_memory_bytes > 0.95

@@ -274,7 +274,7 @@ func (c *Consumer) Attach(ctx context.Context, t changefeed.Target,
 	group.Go(func() {
 		defer t.Meter.Doubt.Store(nil)
 		for wait.For(ctx, time.Second) == nil {
-			t.Meter.Doubt.Store(cmp.Or(c.troubles.any(), p.silence(), own.any(), other()))
+			t.Meter.Doubt.Store(cmp.Or(c.topics.client.Throttled(), c.troubles.any(), p.silence(), own.any(), other()))
 		}
 	})
 	if t.Partition == 0 {

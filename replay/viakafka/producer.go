@@ -108,7 +108,7 @@ func (p *Producer) Check(ctx context.Context, namespaces []string) error {
 		}
 		if err == nil {
 			err = eachPartition(ctx, topic.Partitions(), func(ctx context.Context, n uint32) error {
-				s := &shelf{address: a, RawTopic: topic, name: p.topics.name(a), partition: n}
+				s := &shelf{address: a, RawTopic: topic, client: p.topics.client, name: p.topics.name(a), partition: n}
 				return p.checkEnd(ctx, s, partitions[a.namespace])
 			})
 		}

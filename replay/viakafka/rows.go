@@ -146,7 +146,8 @@ func (r *rows) nextRecord(ctx context.Context) error {
 	}
 	if record == nil {
 		r.parts.releaseBudget()
-		if e := r.part.silence(); e != nil {
+		// Under a quota, the producer's heartbeats may be there unread.
+		if e := r.part.silence(); e != nil && r.shelf.client.Throttled() == nil {
 			e.What = "a full sync waits: " + e.What
 			return e
 		}

@@ -15,6 +15,7 @@ type shelf struct {
 	address
 	*kafka.RawTopic
 	kafka.Range
+	client    *kafka.RawClient
 	name      string
 	partition uint32
 }
@@ -43,6 +44,9 @@ func (s *shelf) probe(ctx context.Context, offset int64, cluster string) (h *hea
 	reader := s.Reader(s.partition, offset, 1) // one record batch
 	defer reader.Close()
 	r, err := reader.Next(ctx, probeWithin)
+	for err == nil && r == nil && s.client.Throttled() != nil {
+		r, err = reader.Next(ctx, probeWithin)
+	}
 	if err == nil && r == nil {
 		err = fmt.Errorf("the broker doesn't show offset %d of partition %d", offset, s.partition)
 	}

@@ -92,7 +92,7 @@ func (t *topics) refusing(ctx context.Context, e Entry) []address {
 
 // shelf looks up a partition of a topic, which must have at least so many partitions.
 func (t *topics) shelf(ctx context.Context, a address, partition, partitions uint32) (*shelf, error) {
-	s := &shelf{address: a, name: t.name(a), partition: partition}
+	s := &shelf{address: a, client: t.client, name: t.name(a), partition: partition}
 	var err error
 	for range 2 { // the open topic may have been deleted
 		if s.RawTopic, err = t.get(ctx, a, max(partitions, partition+1), s.RawTopic); err != nil {

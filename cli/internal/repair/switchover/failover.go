@@ -130,7 +130,7 @@ func (f *failover) record(ctx context.Context) (string, error) {
 
 // showWayBack prints the way back from unfinished full syncs.
 func (f *failover) showWayBack(ctx context.Context, r *report.Report) (err error) {
-	if f.repeated && r.WaysBack != nil { // an operator may have gone it since that report
+	if f.repeated && r.WaysBack != nil { // an operator may have taken the sync back since that report
 		if r, err = f.facts.Report(ctx); err != nil {
 			return err
 		}

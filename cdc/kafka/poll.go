@@ -3,18 +3,22 @@ package kafka
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 const (
 	// maxPolls bounds the Fetch requests that wait at one broker.
 	maxPolls = 8
-	// shortWait is the wait of the last of them. The others wait for followWait.
-	shortWait = 5 * time.Millisecond
+	// followWait is how long they wait for new records, and shortWait how long the last of them does.
+	followWait, shortWait = 500 * time.Millisecond, 5 * time.Millisecond
 	// pollBytes bounds an answer for all its partitions, unless one record batch is larger.
 	pollBytes = 4 * fetchBytes
 )
@@ -27,6 +31,7 @@ const (
 // whole queue, so idle partitions gather in a few requests and busy ones get their own.
 type poller struct {
 	cluster *cluster
+	quota   readQuota
 	ctx     context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -44,12 +49,19 @@ type pollQueue struct {
 	long    int // the number of workers in a request that waits for followWait
 }
 
+// unknownEnd makes a poll end with the first answer that a quota doesn't delay.
+const unknownEnd = -1
+
 // poll is a reader's wish for records. It is answered once: with records, with an error, or with an
 // end that the reader doesn't know.
 type poll struct {
 	wanted
-	end       int64
+	end       int64 // of the partition, as the reader knows it
+	lastBatch int   // the size of the reader's last batch, or 0
+
 	answer    chan fetched
+	delays    chan time.Duration // those that a quota imposes before the answer; only the first unread one stays
+	refusals  atomic.Int32       // their number
 	abandoned atomic.Bool
 }
 
@@ -68,14 +80,15 @@ func (p *poller) close() {
 	p.running.Wait()
 }
 
-// add begins a poll at a partition's leader. end is the partition's end as the reader knows it.
-func (p *poller) add(leader string, w wanted, end int64) *poll {
-	added := &poll{wanted: w, end: end, answer: make(chan fetched, 1)}
+// add begins a poll at its leader.
+func (p *poller) add(added *poll) {
+	added.answer, added.delays = make(chan fetched, 1), make(chan time.Duration, 1)
+	leader := added.leader.addr
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ctx.Err() != nil {
 		added.answer <- fetched{err: net.ErrClosed}
-		return added
+		return
 	}
 	q := p.mu.brokers[leader]
 	if q == nil {
@@ -87,7 +100,6 @@ func (p *poller) add(leader string, w wanted, end int64) *poll {
 		q.workers++
 		p.running.Go(func() { p.work(leader, q) })
 	}
-	return added
 }
 
 // work sends requests until the queue is empty.
@@ -100,13 +112,13 @@ func (p *poller) work(leader string, q *pollQueue) {
 		if len(polls) == 0 {
 			return
 		}
-		wait, long := shortWait, 0
-		if q.long < maxPolls-1 {
-			wait, long = followWait, 1
+		maxWait, long := shortWait, 0
+		if q.long < maxPolls-1 && !slices.ContainsFunc(polls, func(w *poll) bool { return w.end == unknownEnd }) {
+			maxWait, long = followWait, 1
 		}
 		q.long += long
 		p.mu.Unlock()
-		open := p.request(leader, polls, wait)
+		open := p.request(leader, polls, maxWait)
 		p.mu.Lock()
 		q.long -= long
 		// Unanswered polls go first, because only an answer's first batch may exceed the limits.
@@ -120,14 +132,14 @@ func (p *poller) work(leader string, q *pollQueue) {
 // take removes the polls for one request from the queue. A request names a partition only once.
 func (q *pollQueue) take() (polls []*poll) {
 	var later []*poll
-	taken := make(map[source]bool, len(q.waiting))
+	taken := make(map[place]bool, len(q.waiting))
 	for _, w := range q.waiting {
 		switch {
 		case w.abandoned.Load():
-		case taken[w.source]:
+		case taken[w.place]:
 			later = append(later, w)
 		default:
-			taken[w.source] = true
+			taken[w.place] = true
 			polls = append(polls, w)
 		}
 	}
@@ -136,26 +148,69 @@ func (q *pollQueue) take() (polls []*poll) {
 }
 
 // request sends one request and answers polls. It returns those that have to go on waiting.
-func (p *poller) request(leader string, polls []*poll, wait time.Duration) (open []*poll) {
-	wants := make([]wanted, len(polls))
-	for i, w := range polls {
-		wants[i] = w.wanted
-	}
-	var all map[source]fetched
-	err := p.cluster.run(p.ctx, leader, func(c *conn) (err error) {
-		all, err = c.fetchAll(p.ctx, wants, pollBytes, wait, new([]byte))
-		return err
+func (p *poller) request(leader string, polls []*poll, maxWait time.Duration) (open []*poll) {
+	wants, total := p.wants(polls)
+	err := p.cluster.run(p.ctx, leader, func(c *conn) error {
+		all, delay, err := c.fetch(p.ctx, wants, total, maxWait)
+		if err != nil {
+			return err
+		}
+		if len(all) == 0 && delay == 0 { // the polls would be repeated without a pause
+			return errors.New("an answer to a fetch has neither a partition nor a delay")
+		}
+		if open = answerPolls(polls, all); delay > 0 {
+			// The broker reads nothing from this connection meanwhile. In the pool, it would be replaced.
+			p.sitOut(open, max(delay, leastDelay))
+		}
+		return nil
 	})
+	if err != nil {
+		for _, w := range polls {
+			w.answer <- fetched{err: err}
+		}
+	}
+	return open
+}
+
+// wants returns what to ask for, and the limit for all partitions together.
+func (p *poller) wants(polls []*poll) (wants []wanted, total int) {
+	for _, w := range polls {
+		wants = append(wants, w.wanted)
+	}
+	if p.quota.delaying() == 0 {
+		return wants, pollBytes
+	}
+	for i, w := range polls {
+		wants[i].bytes = sparingSize(w.bytes, w.lastBatch, int(w.refusals.Load()))
+		total = max(total, wants[i].bytes)
+	}
+	return wants, total
+}
+
+// sitOut waits for a quota's delay, and tells the readers.
+func (p *poller) sitOut(polls []*poll, delay time.Duration) {
+	p.quota.note(delay)
+	for _, w := range polls {
+		w.refusals.Add(1)
+		select {
+		case w.delays <- delay:
+		default:
+		}
+	}
+	_ = wait.For(p.ctx, delay) // the next request reports the end
+}
+
+// answerPolls passes the parts of an answer to their polls, and returns the polls that go on waiting.
+func answerPolls(polls []*poll, all map[place]fetched) (open []*poll) {
 	first := true
 	for _, w := range polls {
-		got, ok := all[w.source] // a broker that enforces a quota answers without partitions
+		got, ok := all[w.place]
 		whole := beginsWhole(got.batches)
+		crowdedOut := !first && got.end > w.offset // its reader must not conclude that there are no records
 		switch {
-		case err != nil:
-			got.err = err
 		case first && !whole && len(got.batches) > 0:
 			got.err = fmt.Errorf("%w: the broker's answer has part of a batch only", errCorrupt)
-		case !ok || got.err == nil && !whole && got.end == w.end:
+		case !ok || got.err == nil && !whole && (got.end == w.end || crowdedOut):
 			open = append(open, w)
 			continue
 		case !whole:
