@@ -231,7 +231,7 @@ func TestBrokersReplaced(t *testing.T) {
 	old := b.addr
 	b.moveTo(ports[0])
 	succeeds(t, b.start())
-	leadsTo.Store(&map[string]string{"bootstrap:1": b.addr, b.addr: b.addr, old: stranger.addr})
+	leadsTo.Store(&map[string]string{"bootstrap:1": b.addr, b.addr: b.addr, old: stranger.addr, stranger.addr: stranger.addr})
 	appendTo(t, stream, changes(4, 7)...)
 	same(t, contents(t, b, topic, ""), changes(1, 7))
 }
@@ -248,6 +248,11 @@ listener.name.client.plain.sasl.jaas.config=org.apache.kafka.common.security.pla
   user_syncer="secret";
 `, "--protocol", "SASL_PLAINTEXT")
 	ctx, c := within(t, testkit.Patience), rawClient(t, b, "t", login)
+	var logins atomic.Int64
+	c.cluster.dialer.network = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		logins.Add(1)
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}
 	topic := rawTopic(t, c, allOf(c, 1))
 	w, err := topic.Writer(ctx, 0)
 	succeeds(t, err)
@@ -264,7 +269,7 @@ listener.name.client.plain.sasl.jaas.config=org.apache.kafka.common.security.pla
 			t.Fatalf("at the end: %v, %v", got, err)
 		}
 	}
-	if n := w.meter.Retries.Load() - retries; n != 0 {
-		t.Errorf("%d writes were repeated", n)
+	if n := w.meter.Retries.Load() - retries; n != 0 || logins.Load() < 3 {
+		t.Errorf("%d writes were repeated, after %d logins", n, logins.Load())
 	}
 }
