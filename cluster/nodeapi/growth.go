@@ -18,7 +18,9 @@ const (
 type Growth struct {
 	Copies []Copy `json:"copies"`
 	// Room is the free space that the node may use, in bytes.
-	Room      uint64     `json:"room_bytes"`
+	Room uint64 `json:"room_bytes"`
+	// Holder names a consumer whose log makes Room smaller, or is "".
+	Holder    string     `json:"holder,omitempty"`
 	Obstacles []Obstacle `json:"obstacles,omitempty"`
 	Readers   []Reader   `json:"readers,omitempty"`
 	// Spanning are the commands that the node's clients have used since its start, and that would span partitions.

@@ -36,6 +36,9 @@ type Disk struct {
 	Size uint64 `json:"size"`
 	// Reclaimable is the space that the log gives up when the stores need it.
 	Reclaimable uint64 `json:"reclaimable,omitempty"`
+	// Holder names the consumer that holds the most log, if consumers limit optional copies to Spare bytes.
+	Holder string `json:"holder,omitempty"`
+	Spare  int64  `json:"spare,omitempty"`
 }
 
 // Sections holds the statistics of a node's parts. Each part defines its untyped section itself.

@@ -49,8 +49,9 @@ type LogHolds struct {
 
 // lastMove is an index, and the time at which its holder got there.
 type lastMove struct {
-	index uint64
-	at    time.Time
+	index  uint64
+	at     time.Time
+	reader string // "" for a follower
 }
 
 // Holds returns the holds on the replica's log.
@@ -126,7 +127,7 @@ func (r *Replica) Acknowledged(follower, index uint64) {
 	if h.mu.followers == nil {
 		h.mu.followers = map[uint64]lastMove{}
 	}
-	h.mu.followers[follower] = lastMove{index, r.opts.Clock()}
+	h.mu.followers[follower] = lastMove{index: index, at: r.opts.Clock()}
 }
 
 // update collects the holds, and publishes them as the demand. Whoever has lost its position holds nothing: it
@@ -152,6 +153,7 @@ func (h *LogHolds) update(now time.Time, bytes, appended uint64) (*logshare.Dema
 		if m.index >= oldest {
 			d.Holds = append(d.Holds, logshare.Hold{
 				Index: m.index, Bytes: int64(w.log.Tail(m.index).Bytes), Running: now.Sub(m.at) < runningFor,
+				Reader: m.reader,
 			})
 		}
 	}
@@ -173,7 +175,7 @@ func (h *LogHolds) readConsumers(now time.Time) error {
 	h.readAt, h.consumers = applied, make(map[string]lastMove, len(all))
 	for _, c := range all {
 		if h.consumers[c.ID] = before[c.ID]; before[c.ID].index != c.Position.Index {
-			h.consumers[c.ID] = lastMove{c.Position.Index, now}
+			h.consumers[c.ID] = lastMove{c.Position.Index, now, c.ID}
 		}
 	}
 	return nil
@@ -189,7 +191,7 @@ func (h *LogHolds) connected(now time.Time, appended uint64) []lastMove {
 		if r.moved.Swap(false) {
 			r.movedAt = now
 		}
-		moves = append(moves, lastMove{r.index.Load(), r.movedAt})
+		moves = append(moves, lastMove{r.index.Load(), r.movedAt, r.reader})
 		r.maybeWarn(now, appended)
 	}
 	return moves

@@ -56,6 +56,7 @@ func (s *situation) node(id meta.NodeID, n *meta.NodeView) placement.Node {
 	}
 	if sizes := s.sizes[id]; sizes != nil {
 		one.Disk, one.Free = sizes.disk, sizes.free+sizes.reclaimable
+		one.Holder, one.Spare = sizes.holder, sizes.spare
 	}
 	return one
 }

@@ -71,7 +71,9 @@ func describes(r *nodeapi.RaftGroup, v *meta.View, id meta.PartitionID) bool {
 type nodeSizes struct {
 	at          time.Time
 	disk, free  int64
-	reclaimable int64                   // from the log
+	reclaimable int64  // from the log
+	holder      string // see nodeapi.Disk
+	spare       int64
 	partitions  map[uint64]stored       // those that it leads, by group id
 	roundTrips  map[meta.NodeID]float64 // in seconds
 }
@@ -221,7 +223,7 @@ func (s *surveyor) sizes(ctx context.Context, n *meta.Node, before *nodeSizes, a
 	}
 	now := &nodeSizes{at: time.Now(), disk: int64(stats.Disk.Size), free: int64(stats.Disk.Free)}
 	now.reclaimable, now.partitions = int64(stats.Disk.Reclaimable), map[uint64]stored{}
-	now.roundTrips = stats.RoundTrips
+	now.roundTrips, now.holder, now.spare = stats.RoundTrips, stats.Disk.Holder, stats.Disk.Spare
 	for _, p := range stats.Stats.Partitions {
 		if id, err := meta.ParsePartitionID(p.Name); err == nil {
 			now.partitions[groupID(view, id)] = stored{int64(p.DiskBytes + p.MemtableBytes), p.SyncerWriteOnly}

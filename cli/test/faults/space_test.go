@@ -4,8 +4,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -14,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/monitoring/health"
+	"github.com/zankv/zankv/cluster/placedriver/growth"
 )
 
 // smallDisk has a node's log, and other files. Writes are refused below smallFull.
@@ -96,6 +99,84 @@ func TestDiskThatIsFullForAMoment(t *testing.T) {
 		if got := n.Must("XRANGE", "__cdc__:"+Namespace+":0", "-", "+"); !strings.Contains(got, "change-000") {
 			t.Errorf("the quiet partition's log begins with %.200s", got)
 		}
+	})
+}
+
+// A growth needs space that only a consumer's log could give. It overrides no consumer: it is refused, or gives its
+// copies up, and names the consumer. That ends when the consumer has caught up.
+func TestGrowthLeavesAConsumersLog(t *testing.T) {
+	t.Parallel()
+	d := &smallDisk{}
+	mount := func(n *Node, o *datanode.Options) {
+		d.mount(n, o)
+		o.LogDiskBytes = smallSize / 2
+	}
+	Run(t, Options{Nodes: 1, Node: mount}, func(c *Cluster) {
+		n, value := c.Nodes[0], strings.Repeat("v", 10<<10)
+		catchUp := func() {
+			var stats string
+			c.Must(n.Call(http.MethodGet, "/stats", &stats))
+			position := regexp.MustCompile(`"position": "([^"]+)"`).FindStringSubmatch(stats)[1]
+			c.Must(n.Call(http.MethodPost, "/cdc/consumer/default-0?id=slow&position="+position, nil))
+		}
+		grow := growPath(2) + "&drop_readers=true"
+		obstacles := func() string {
+			var report growth.Report
+			c.Must(c.Driver.Call(http.MethodPost, grow+"&dry_run=true", &report))
+			return fmt.Sprint(report.Obstacles)
+		}
+		n.Must("SET", "first", "1")
+		catchUp()
+		n.Must("SET", "unread", "1")
+		for i := range 400 {
+			n.Must("SET", fmt.Sprint(i), value)
+		}
+		c.Sleep(15 * time.Second)
+		d.leave(n, smallSize/4+smallSize/8)
+		c.Sleep(time.Second)
+		if got := obstacles(); !strings.Contains(got, `consumer "slow" of default needs`) {
+			t.Fatalf("the obstacles are %s", got)
+		}
+
+		// The space goes after the order is given.
+		d.others.Store(0)
+		c.Await("no obstacle", func() error {
+			if got := obstacles(); got != "[]" {
+				return errors.New(got)
+			}
+			return nil
+		})
+		c.Driver.Command(http.MethodPost, grow)
+		c.Driver.Stop()
+		c.Sleep(10 * time.Second)
+		copying := func() bool {
+			found, _ := filepath.Glob(filepath.Join(n.Dir(), "growth.copies", "*", "*"))
+			return len(found) > 0
+		}
+		if !copying() {
+			t.Fatal("the copies haven't begun")
+		}
+		for free := int64(smallSize / 16); copying(); free -= 30 << 10 {
+			if d.leave(n, free); free < smallFull {
+				t.Fatal("the copies stay on a full disk")
+			}
+			c.Sleep(2 * time.Second)
+		}
+		c.Driver.Start()
+		c.Await("the finding", func() error {
+			h, err := c.Driver.Health()
+			if text, _ := json.Marshal(h); !regexp.MustCompile(`growth-waits[^{}]*consumer ..slow`).Match(text) {
+				return errors.Join(errors.New(string(text)), err)
+			}
+			return nil
+		})
+		c.Sleep(2 * time.Minute)
+		if got := n.Must("XRANGE", "__cdc__:"+Namespace+":0", "-", "+", "COUNT", "2"); !strings.Contains(got, "unread") {
+			t.Errorf("the log begins with %.200s", got)
+		}
+		d.leave(n, smallSize/4+smallSize/8)
+		catchUp()
+		awaitGrown(c, 2)
 	})
 }
 

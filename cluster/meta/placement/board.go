@@ -36,6 +36,7 @@ type node struct {
 	dc, rack   int
 	weight     float64
 	room       int64 // bytes that copies may still fill
+	held       int64 // the part of room that is only for missing replicas
 	copies     int   // copies under way to this node
 }
 
@@ -77,9 +78,12 @@ func newBoard(p *Picture) *board {
 
 func (b *board) addNode(n Node, registered bool) int {
 	live := registered && n.AwaySince.IsZero()
-	room := int64(math.MaxInt64)
+	room, held := int64(math.MaxInt64), int64(0)
 	if n.Disk > 0 {
 		room = n.Free - n.Disk/spareDisk
+	}
+	if n.Holder != "" {
+		held = max(room-n.Spare, 0)
 	}
 	dc := n.Tags[dcTag]
 	b.index[n.ID] = len(b.nodes)
@@ -92,6 +96,7 @@ func (b *board) addNode(n Node, registered bool) int {
 		dc:         b.place(dc, ""),
 		rack:       b.place(dc, "rack "+n.Tags[rackTag]),
 		room:       room,
+		held:       held,
 	})
 	return len(b.nodes) - 1
 }

@@ -203,11 +203,16 @@ func (b *board) obstacle(p *part) string {
 	if tags := p.space.Tags; len(tags) > 0 {
 		with = " with the tags " + strings.Join(slices.Sorted(maps.Keys(tags)), ", ")
 	}
-	others, usable := 0, 0
+	others, usable, held := 0, 0, ""
 	for n := range b.nodes {
-		if p.space.fit[n] && !slices.Contains(p.voters, n) {
-			others++
-			usable += bit(b.nodes[n].live && !b.nodes[n].leaving)
+		if !p.space.fit[n] || slices.Contains(p.voters, n) {
+			continue
+		}
+		others++
+		if node := &b.nodes[n]; node.live && !node.leaving {
+			if usable++; node.room >= p.Bytes && !b.takes(p, n) {
+				held = fmt.Sprintf(": on %s, %s needs the log", b.name(n), node.Holder)
+			}
 		}
 	}
 	switch {
@@ -216,7 +221,7 @@ func (b *board) obstacle(p *part) string {
 	case usable == 0:
 		return "every other node" + with + " is down or being drained"
 	default:
-		return fmt.Sprintf("no other node%s has room for %.1f GB on its disk", with, float64(p.Bytes)/1e9)
+		return fmt.Sprintf("no other node%s has room for %.1f GB on its disk%s", with, float64(p.Bytes)/1e9, held)
 	}
 }
 

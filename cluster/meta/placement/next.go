@@ -178,7 +178,17 @@ func (b *board) solve(nd need) (change, bool) {
 // takes reports whether the node can get a replica of the partition.
 func (b *board) takes(p *part, n int) bool {
 	node := &b.nodes[n]
-	return node.live && !node.leaving && p.space.fit[n] && node.room >= p.Bytes && !slices.Contains(p.voters, n)
+	return node.live && !node.leaving && p.space.fit[n] && node.room >= p.Bytes && !slices.Contains(p.voters, n) &&
+		(node.room-node.held >= p.Bytes || b.lacksReplica(p))
+}
+
+// lacksReplica reports whether fewer replicas of the partition are in service than it should have.
+func (b *board) lacksReplica(p *part) bool {
+	serving := 0
+	for _, n := range p.voters {
+		serving += bit(b.nodes[n].live && !slices.Contains(p.Lost, b.nodes[n].ID))
+	}
+	return serving < p.space.Replicas
 }
 
 // target returns the best node for a new replica, which replaces the one on from if that isn't

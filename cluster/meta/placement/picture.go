@@ -54,6 +54,10 @@ type Node struct {
 	// Disk is the size of the data folder's disk, and Free its free space, both in bytes. If Disk is
 	// 0, the size is unknown. Such a node counts like the smallest disk, and never as full.
 	Disk, Free int64
+	// Holder names a consumer that needs the node's log, or is "". Copies of more than Spare bytes would cost it its
+	// position, which only a missing replica justifies.
+	Holder string
+	Spare  int64
 }
 
 // Namespace is what the replicas of a namespace's partitions should be like.

@@ -18,7 +18,7 @@ import (
 //
 //	cluster       creates or changes what the lines name:
 //	                node 3 dc_info=a rack=r1 ssd    with these tags, or with more of them
-//	                node 3 stop | start | drain | replace=4 | lose-disk | forget | disk=100 free=20 (in GB)
+//	                node 3 stop | start | drain | replace=4 | lose-disk | forget | disk=100 free=20 spare=5 (in GB)
 //	                node 3 back | behind | unfit    has just started again; isn't caught up; refuses to lead
 //	                namespace default replicas=3 tags=ssd
 //	                default-0 1 2 3 size=5          a partition with its voters, 5 GB
@@ -190,6 +190,8 @@ func (w *world) setNode(id meta.NodeID, words []string) {
 			n.Disk = int64(must(strconv.Atoi(value))) * 1e9
 		case "free":
 			n.Free = int64(must(strconv.Atoi(value))) * 1e9
+		case "spare":
+			n.Holder, n.Spare = "a consumer", int64(must(strconv.Atoi(value)))*1e9
 		default:
 			n.Tags[key] = value
 		}

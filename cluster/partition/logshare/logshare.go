@@ -16,6 +16,7 @@ package logshare
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -34,6 +35,8 @@ type Hold struct {
 	Index   uint64
 	Bytes   int64 // of the entries after Index
 	Running bool  // it makes progress
+	// Reader names a consumer or a connected reader. It is "" for a follower.
+	Reader string
 }
 
 // Share is the part of its log that a partition keeps at the cap. It must not be changed.
@@ -55,6 +58,32 @@ type Log struct {
 }
 
 func (l *Log) forHolds() int64 { return l.Space / 4 * 3 }
+
+// SpaceFor returns the space of a log in which holds of so many bytes are all granted.
+func SpaceFor(held int64) int64 { return (held/3 + 1) * 4 }
+
+// Held describes the entries that readers hold on a node.
+type Held struct {
+	Bytes   int64
+	Largest string // names the reader that holds the most
+}
+
+// HeldBy sums up the readers' holds.
+func HeldBy(demands []*Demand) *Held {
+	all, most := new(Held), int64(0)
+	for _, d := range demands {
+		var furthest Hold
+		for _, h := range d.Holds {
+			if h.Reader != "" && h.Bytes > furthest.Bytes {
+				furthest = h
+			}
+		}
+		if all.Bytes += furthest.Bytes; furthest.Bytes > most {
+			most, all.Largest = furthest.Bytes, fmt.Sprintf("consumer %q of %s", furthest.Reader, d.Namespace)
+		}
+	}
+	return all
+}
 
 // Divide returns a share for each demand.
 func Divide(log Log, demands []*Demand) []Share {

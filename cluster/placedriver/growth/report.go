@@ -126,8 +126,13 @@ func (r *Report) add(id meta.NodeID, a answer[nodeapi.Growth], family []*meta.Na
 	}
 	r.complete = r.complete && lacking(family, id, func(name string) bool { return complete[name] }) == ""
 	if r.Disks = append(r.Disks, disk); disk.Needed > disk.Room {
-		r.obstruct("enlarge its disk, or add a node and let balancing move replicas",
-			"node %d needs %s for its copies, and has %s", id, bytesize.Text(int64(disk.Needed)), bytesize.Text(int64(disk.Room)))
+		remedy, held := "enlarge its disk, or add a node and let balancing move replicas", ""
+		if a.value.Holder != "" {
+			remedy = "let that consumer catch up, remove it, " + remedy
+			held = " beside the log that " + a.value.Holder + " needs"
+		}
+		r.obstruct(remedy, "node %d needs %s for its copies, and has %s%s", id, bytesize.Text(int64(disk.Needed)),
+			bytesize.Text(int64(disk.Room)), held)
 	}
 	r.Obstacles = append(r.Obstacles, a.value.Obstacles...)
 	r.Readers = append(r.Readers, a.value.Readers...)

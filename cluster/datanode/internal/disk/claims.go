@@ -77,6 +77,18 @@ func (cs *claims) make(partition string, bytes, room, atBest uint64) error {
 	return err
 }
 
+// besides returns the space that the claims of other partitions are about to take.
+func (cs *claims) besides(partition string) (bytes uint64) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for other, c := range cs.all {
+		if other != partition && c.counts() {
+			bytes += c.bytes
+		}
+	}
+	return bytes
+}
+
 // review drops the claims that have ended. It returns the space for the others, and the first of the refused ones.
 func (cs *claims) review() (claimed uint64, refused health.RefusedCopy) {
 	cs.mu.Lock()

@@ -56,25 +56,34 @@ type logCut struct {
 }
 
 // next returns the cap after a look at the disk and the log, and whether the free space has lowered it.
-// The log leaves half as much again as writes need.
 func (c *logCap) next(o *SpaceOptions, d health.Disk, log *wal.Stats, claimed uint64) (bytes int64, lowered bool) {
 	if d.Unreadable {
 		return cmp.Or(c.bytes.Load(), o.LogDiskBytes, max(unknownDiskBytes, log.DiskBytes)), false
 	}
-	room := log.DiskBytes + log.SpareBytes + int64(d.Free) - int64(claimed) - spareSegments*o.LogSegmentBytes
+	room := roomForLog(o, &d, log) - int64(claimed)
 	c.urgentRooms[c.looks%urgentLooks], c.calmRooms[c.looks%calmLooks], c.sizes[c.looks%calmLooks] = room, room, d.Size
 	c.looks++
-	room, least := slices.Max(c.urgentRooms[:])-int64(d.Full()+d.Full()/2), leastSegments*o.LogSegmentBytes
+	room, least := slices.Max(c.urgentRooms[:])-leftForWrites(&d), leastSegments*o.LogSegmentBytes
 	d.Size = slices.Max(c.sizes[:])
 	wanted := cmp.Or(o.LogDiskBytes, max(defaultCap(o, &d, log, slices.Max(c.calmRooms[:])), least))
 	return min(wanted, max(room, least)), room < wanted
 }
 
+// roomForLog returns the free space plus that of the log.
+func roomForLog(o *SpaceOptions, d *health.Disk, log *wal.Stats) int64 {
+	return log.DiskBytes + log.SpareBytes + int64(d.Free) - spareSegments*o.LogSegmentBytes
+}
+
+// leftForWrites is the space that the log always leaves free: half as much again as writes need.
+func leftForWrites(d *health.Disk) int64 { return int64(d.Full() + d.Full()/2) }
+
+// leftByDefault is the space that a log without a configured cap leaves free.
+func leftByDefault(d *health.Disk) int64 { return int64(max(d.LowBelow(), 2*d.Full())) / 4 * 5 }
+
 // defaultCap returns the cap of a log that has so much room on its disk. Each file also takes a descriptor,
 // and memory for each partition with entries in it.
 func defaultCap(o *SpaceOptions, d *health.Disk, log *wal.Stats, room int64) int64 {
-	free := int64(max(d.LowBelow(), 2*d.Full())) / 4 * 5
-	bytes := min(int64(d.Size/logShare)/int64(max(o.NodesInProcess, 1)), max(room-free, room/crowdedShare))
+	bytes := min(int64(d.Size/logShare)/int64(max(o.NodesInProcess, 1)), max(room-leftByDefault(d), room/crowdedShare))
 	if o.LogFiles > 0 {
 		bytes = min(bytes, o.LogFiles*o.LogSegmentBytes)
 	}
@@ -93,7 +102,7 @@ func (s *Space) LogCutTo() uint64 {
 }
 
 // fitLog gives the log its cap. spaceState describes the results.
-func (s *Space) fitLog(d *health.Disk, claimed uint64) (reclaimable, yieldable uint64) {
+func (s *Space) fitLog(d *health.Disk, claimed uint64) (reclaimable, yieldable uint64, spare Spare) {
 	log := s.o.Log.Stats()
 	bytes, lowered := s.logCap.next(&s.o, *d, &log, claimed)
 	s.logCap.bytes.Store(bytes)
@@ -105,7 +114,8 @@ func (s *Space) fitLog(d *health.Disk, claimed uint64) (reclaimable, yieldable u
 	if s.o.LogDiskBytes == 0 && d.Size > 0 {
 		reclaimable = uint64(max(log.DiskBytes-max(int64(d.LowBelow())/crowdedShare, least), 0))
 	}
-	return reclaimable, uint64(max(log.DiskBytes+log.SpareBytes-least-spareSegments*s.o.LogSegmentBytes, 0))
+	yieldable = uint64(max(log.DiskBytes+log.SpareBytes-least-spareSegments*s.o.LogSegmentBytes, 0))
+	return reclaimable, yieldable, spareOf(&s.o, d, &log, s.held.Load())
 }
 
 // noteCut reports that the free space has lowered the cap below the log's size.

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/zankv/zankv/cluster/monitoring/health"
+	"github.com/zankv/zankv/cluster/partition/logshare"
 	"github.com/zankv/zankv/wal"
 )
 
@@ -53,6 +54,27 @@ func TestCapAfterOddMeasurements(t *testing.T) {
 		}
 		if got := c.bytes.Load() >> 30; got != step.want {
 			t.Errorf("%s: got %d GiB, want %d", step.what, got, step.want)
+		}
+	}
+}
+
+// Whatever the disk, work that takes its spare space leaves the log a cap with room for the consumers.
+func TestSpareKeepsTheHolds(t *testing.T) {
+	const segment = 64 << 20
+	for _, configured := range []int64{0, 200 << 30} {
+		for _, free := range []uint64{20, 60, 150, 700} {
+			for _, held := range []int64{1, 10, 60, 140} {
+				o := &SpaceOptions{LogSegmentBytes: segment, LogDiskBytes: configured}
+				d, log := health.Disk{Size: 1000 << 30, Free: free << 30}, &wal.Stats{DiskBytes: 190 << 30}
+				spare := spareOf(o, &d, log, &logshare.Held{Bytes: held << 30, Largest: "c"})
+				keeps := func(claimed int64) bool {
+					bytes, _ := new(logCap).next(o, d, log, uint64(claimed))
+					return (bytes-segment)/4*3 >= held<<30
+				}
+				if spare.Holder != "c" || spare.Bytes >= 0 && !keeps(spare.Bytes) || keeps(max(spare.Bytes+1<<30, 0)) {
+					t.Errorf("a cap of %d, %d GiB free and %d held: %+v", configured, free, held, spare)
+				}
+			}
 		}
 	}
 }

@@ -88,6 +88,7 @@ func (k *LogKeeper) share(rate float64) {
 			holds, demands = append(holds, r.Holds()), append(demands, d)
 		}
 	}
+	k.Space.held.Store(logshare.HeldBy(demands))
 	log := logshare.Log{Rate: rate}
 	segment := k.Space.o.LogSegmentBytes
 	if k.failures.Load() < failedCompactions {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/monitoring/health"
 	"github.com/zankv/zankv/cluster/multiraft"
+	"github.com/zankv/zankv/cluster/partition/logshare"
 	"github.com/zankv/zankv/wal"
 )
 
@@ -42,12 +43,13 @@ type Space struct {
 	logCap logCap
 	claims claims
 	statfs calls
+	held   atomic.Pointer[logshare.Held] // from the LogKeeper; nil at first
 }
 
 // OpenSpace reads the free space, and gives the log its cap.
 func OpenSpace(o SpaceOptions) *Space {
 	s := &Space{o: o}
-	s.last.Store(&spaceState{Volumes: o.Volumes})
+	s.last.Store(&spaceState{Volumes: o.Volumes, spare: unlimited})
 	s.lookAtSpace()
 	return s
 }
@@ -60,6 +62,7 @@ type spaceState struct {
 	// On the data directory's disk, the log gives up reclaimable bytes before the disk is low, and yieldable bytes
 	// before it is full.
 	reclaimable, yieldable uint64
+	spare                  Spare
 }
 
 // Now returns the latest verdict.
@@ -112,7 +115,7 @@ func (s *Space) lookAtSpace() {
 		now.logSpace = s.judge(&now.log, now.logSpace)
 		s.fitLog(&now.log, 0)
 	} else {
-		now.reclaimable, now.yieldable = s.fitLog(&now.data, claimed)
+		now.reclaimable, now.yieldable, now.spare = s.fitLog(&now.data, claimed)
 		now.log = now.data
 	}
 	if max(now.dataSpace, now.logSpace) != multiraft.SpaceEnough {
@@ -162,10 +165,11 @@ func spaceOf(d *health.Disk, before multiraft.Space) multiraft.Space {
 }
 
 // HasRoom reports whether the data folder's disk is far from full, so that a file that isn't needed for
-// long may grow.
+// long may grow. That must cost no consumer its position either.
 func (s *Space) HasRoom() bool {
 	now := s.last.Load()
-	return now.dataSpace == multiraft.SpaceEnough && now.data.Free+now.yieldable > 2*now.data.Full()
+	return now.dataSpace == multiraft.SpaceEnough && now.data.Free+now.yieldable > 2*now.data.Full() &&
+		now.spare.Bytes >= 0
 }
 
 // Reclaimable returns the space that the log gives up if the stores need it.

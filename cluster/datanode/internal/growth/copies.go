@@ -72,10 +72,15 @@ func (c *copies) keep(h replicas.Held, partitions uint32) {
 	if state.Complete {
 		left = 0
 	}
-	if errors.Is(c.o.Space.Claim(h.Name(), left), disk.ErrLogGivesWay) && state.Partitions == 0 {
+	switch claim, begun := c.o.Space.ClaimSpare(h.Name(), left), state.Partitions != 0; {
+	case errors.Is(claim, disk.ErrHeld) && !begun:
+		c.note(h, failure{time.Now(), claim})
 		return
-	}
-	if state.Partitions != 0 && !c.o.Space.HasRoom() {
+	case errors.Is(claim, disk.ErrLogGivesWay) && !begun:
+		return
+	case errors.Is(claim, disk.ErrHeld):
+		state.Err = claim
+	case begun && !c.o.Space.HasRoom():
 		state.Err = errNoRoom
 	}
 	if state.Err == nil && state.Partitions != partitions && time.Since(c.failure(h).at) > repeatAfter {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/redact"
 	"github.com/zankv/zankv/cdc/changefeed"
+	"github.com/zankv/zankv/cluster/datanode/internal/disk"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/nodeapi"
@@ -33,6 +34,9 @@ func (s *Service) describe(w http.ResponseWriter, r *http.Request) {
 		s.o.Feeds.Growth().AwaitReady(r.Context(), family)
 	}
 	g := nodeapi.Growth{Copies: []nodeapi.Copy{}, Room: s.o.Space.Room() + s.o.Space.Reclaimable()}
+	if spare := s.o.Space.Spare(); spare.Holder != "" && uint64(max(spare.Bytes, 0)) < g.Room {
+		g.Room, g.Holder = uint64(max(spare.Bytes, 0)), spare.Holder
+	}
 	for _, h := range s.o.held(name) {
 		s.describeReplica(&g, h, uint32(partitions))
 	}
@@ -50,9 +54,13 @@ func (s *Service) describeReplica(g *nodeapi.Growth, h replicas.Held, partitions
 	}
 	g.Copies = append(g.Copies, one)
 	if err := s.copies.failure(h).err; err != nil {
+		remedy := "free or repair its disk"
+		if errors.Is(err, disk.ErrHeld) {
+			remedy = "let that consumer catch up, remove it, or enlarge the disk"
+		}
 		g.Obstacles = append(g.Obstacles, nodeapi.Obstacle{
 			Reason: fmt.Sprintf("node %d can't copy partition %s: %s", s.o.ID, h.Name(), redact.Data(err.Error())),
-			Remedy: "free or repair its disk; the copy begins again within a minute",
+			Remedy: remedy + "; the copy begins again within a minute",
 		})
 	}
 	name := h.Namespace.Meta.Name

@@ -114,9 +114,13 @@ func (st *Stats) stats(req *http.Request) nodeapi.Stats {
 		parts[i].KeyStats = keys
 	}
 	disk := st.Space.Disk()
+	space := nodeapi.Disk{Size: disk.Size, Free: disk.Free, Reclaimable: st.Space.Reclaimable()}
+	if spare := st.Space.Spare(); spare.Holder != "" {
+		space.Holder, space.Spare = spare.Holder, max(spare.Bytes, 0)
+	}
 	return nodeapi.Stats{
 		Version: st.Self.Version, UpTime: int64(time.Since(st.Started).Seconds()),
-		Disk:       nodeapi.Disk{Size: disk.Size, Free: disk.Free, Reclaimable: st.Space.Reclaimable()},
+		Disk:       space,
 		RoundTrips: st.Health.o.Fitness.State().RoundTripSeconds(),
 		Stats: nodeapi.Sections{
 			Partitions: parts, FrontEnd: st.Front.Stats(), Log: st.Log.Stats(), RowCache: st.Cache.Stats(),
