@@ -107,11 +107,25 @@ type Head struct {
 	Held map[string]uint64
 	// Lost has the registered positions that this replica's log has dropped, by consumer.
 	Lost map[string]event.Position
+
+	consumers []event.Consumer
+}
+
+// Lag returns a bound of the age of the first event after a position. It is exact if a consumer is registered there,
+// as a changefeed is at its checkpoint while nothing changes. ok is false if no consumer tells.
+func (h *Head) Lag(after event.Position) (lag time.Duration, ok bool) {
+	for _, c := range h.consumers {
+		if !c.Lost && c.LagEntries > 0 && c.Position.Index <= after.Index && (!ok || c.Lag < lag) {
+			lag, ok = c.Lag, true
+		}
+	}
+	return lag, ok
 }
 
 // SetConsumers fills in Headroom, Held and Lost.
 func (h *Head) SetConsumers(all []event.Consumer) {
 	h.Headroom, h.Held, h.Lost = map[string]int64{}, map[string]uint64{}, map[string]event.Position{}
+	h.consumers = all
 	for _, c := range all {
 		h.Headroom[c.ID], h.Held[c.ID] = Headroom(c.HeadroomBytes, c.HeadroomDisk, c.Lost), c.LagBytes
 		if c.Lost {

@@ -197,7 +197,9 @@ func (r *Replica) Holding() (Holding, error) {
 	if t.MaxBytes == 0 {
 		h.LimitBytes = uint64(r.log.MaxDiskBytes())
 	}
-	for _, c := range all {
+	diskLeft := make([]int64, len(all))
+	for i := range all {
+		c := &all[i]
 		c.History, c.Lost = state.History, c.Position.Index < base.Index
 		follows := c.Position
 		if last.Index <= c.Position.Index { // no events follow
@@ -209,9 +211,13 @@ func (r *Replica) Holding() (Holding, error) {
 		if c.LagBytes = tail.Bytes; !tail.Oldest.IsZero() {
 			c.Lag = max(now.Sub(tail.Oldest), 0)
 		}
-		setHeadroom(&c, &t, share, tail.DiskLeft)
-		h.Consumers = append(h.Consumers, c)
+		diskLeft[i] = tail.DiskLeft
 	}
+	r.Holds().unread.refine(r, now, all)
+	for i := range all {
+		setHeadroom(&all[i], &t, share, diskLeft[i])
+	}
+	h.Consumers = all
 	return h, nil
 }
 

@@ -34,6 +34,7 @@ type LogHolds struct {
 	share  atomic.Pointer[logshare.Share]  // nil until the node has answered a demand
 	// snapshotBelow is the index before which a follower is quicker with a snapshot.
 	snapshotBelow atomic.Uint64
+	unread        unreadTimes
 
 	mu struct {
 		sync.Mutex

@@ -18,7 +18,7 @@ const measureWithin = 2 * time.Second
 func (s *Server) measured(ctx context.Context, f *changefeed.Feed) *changefeed.Feed {
 	partitions, _ := s.opts.Partitions(f.Spec.Namespace)
 	if f.Spec.Inbound() { // its positions are those of another cluster
-		return f
+		return s.aged(f)
 	}
 	var mu sync.Mutex
 	shown, now := *f, s.now()
@@ -38,10 +38,27 @@ func (s *Server) measured(ctx context.Context, f *changefeed.Feed) *changefeed.F
 		if p.Time != 0 {
 			lag.LagSeconds = max(now.Sub(time.Unix(0, p.Time)).Seconds(), 0)
 		}
+		// In a quiet partition, the next change may be much younger than the checkpoint.
+		if age, ok := head.Lag(p.Position); ok && (p.Time == 0 || age.Seconds() < lag.LagSeconds) {
+			lag.LagSeconds = age.Seconds()
+		}
 		mu.Lock()
 		defer mu.Unlock()
 		shown.Progress[n] = p
 	})
+	return &shown
+}
+
+// aged is measured without a log to ask. The lag is then at most the age of the checkpoint.
+func (s *Server) aged(f *changefeed.Feed) *changefeed.Feed {
+	shown, now := *f, s.now()
+	shown.Progress = maps.Clone(f.Progress)
+	for n, p := range f.Progress {
+		if p.Time != 0 && unmeasured(f, n, now) {
+			p.Figures.LagSeconds = max(now.Sub(time.Unix(0, p.Time)).Seconds(), p.Figures.LagSeconds)
+			shown.Progress[n] = p
+		}
+	}
 	return &shown
 }
 

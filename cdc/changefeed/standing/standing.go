@@ -51,9 +51,6 @@ func Of(s *admin.Status, now time.Time) []Partition {
 		} else if Rests(&st.Progress, now) {
 			f.EventsPerSecond, f.BytesPerSecond = 0, 0
 		}
-		if p := &st.Progress; st.State == changefeed.Failed && p.Time != 0 { // nobody measures it any more
-			p.Figures.LagSeconds = max(p.Figures.LagSeconds, now.Sub(time.Unix(0, p.Time)).Seconds())
-		}
 		all = append(all, st)
 	}
 	return all

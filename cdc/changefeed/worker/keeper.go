@@ -272,6 +272,9 @@ func (w *worker) measure(now time.Time, l *lag, head *changefeed.Head, headAt ti
 	}
 	bytes := float64(f.LagEntries) * head.BytesPerEntry
 	f.LagBytes = uint64(bytes)
+	if lag, ok := head.Lag(l.position); ok && l.since != 0 { // while the sink is down, no bookmark moves l.since
+		l.since = max(l.since, headAt.Add(-lag).UnixNano())
+	}
 	f.LagSeconds = l.seconds(now, f.LagEntries)
 	if headAt.After(k.headAt) {
 		k.headAt = headAt

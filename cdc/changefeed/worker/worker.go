@@ -295,6 +295,8 @@ func (w *worker) saveFinal(err error) {
 	w.saveLast(p)
 	if p.State == changefeed.Finished {
 		w.endHold()
+	} else if at, chain, due := w.holdDue(); due && (p.State == changefeed.Paused || p.State == changefeed.Failed) {
+		w.hold(context.WithoutCancel(w.work), at, chain) // nobody moves it later, and the lag is measured from it
 	}
 	w.log.Info("a changefeed's partition was given up", "state", string(p.State), "position", p.Position.String(), "because", err)
 }

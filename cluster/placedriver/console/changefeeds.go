@@ -34,7 +34,7 @@ type feedRow struct {
 	standing.Totals
 	Trouble *changefeed.Trouble
 	Command string // for the trouble
-	// Lag is in seconds; -1 if a partition hasn't begun. Unlike LagSeconds, it grows while no worker runs.
+	// Lag is in seconds; -1 if a partition hasn't begun.
 	Lag float64
 
 	root    string // the id of the changefeed, or of its parent
@@ -54,7 +54,9 @@ type link struct {
 	Cluster  string
 	Incoming bool
 	// Lag is the highest of all partitions, in seconds; -1 if one has nothing yet.
-	Lag              float64
+	Lag float64
+	// Exact says that a changefeed has measured Lag. Otherwise it is the age of the last confirmation, and so a bound.
+	Exact            bool
 	NeedSync, InSync int // partitions that need a full sync, or are in one
 }
 
@@ -80,6 +82,7 @@ func (c *Console) changefeeds(v *visit) (any, error) {
 	if p.Feeds, unlisted = c.listFeeds(v.Context(), v, family); unlisted != nil {
 		p.Missing = append(p.Missing, "The changefeeds: "+unlisted.Error())
 	}
+	measureLinks(p.Links, p.Feeds)
 	if asking.Wait(); unchecked != nil && c.opts.Doctor != nil {
 		p.Missing = append(p.Missing, "The findings: "+unchecked.Error())
 	}
@@ -125,11 +128,8 @@ func feedRowOf(s *admin.Status, node string, now time.Time) feedRow {
 		Partitions: standing.Count(s), Totals: standing.Total(parts), Trouble: standing.Worst(parts),
 		root: cmp.Or(s.Spec.Parent, s.Spec.ID), inbound: s.Spec.Inbound(),
 	}
-	switch row.Lag = row.LagSeconds; {
-	case row.Time == 0:
+	if row.Lag = row.LagSeconds; row.Time == 0 {
 		row.Lag = -1
-	case row.Owned < int(row.Partitions) && row.State != changefeed.Finished:
-		row.Lag = max(row.Lag, now.Sub(time.Unix(0, row.Time)).Seconds())
 	}
 	step := "query"
 	if row.State == changefeed.Paused {
@@ -168,6 +168,22 @@ func (c *Console) links(ctx context.Context, v *visit, family []string) (all []l
 		return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), 1)
 	})
 	return all, missing
+}
+
+// measureLinks gives each outgoing link the lag of its changefeeds, which is the one that the map and the tools show.
+func measureLinks(links []link, feeds []feedRow) {
+	for i := range links {
+		l := &links[i]
+		for _, r := range feeds {
+			if l.Incoming || r.inbound || !r.leadsTo(l.Cluster) {
+				continue
+			}
+			if !l.Exact {
+				l.Lag, l.Exact = 0, true
+			}
+			l.Lag = higherLag(l.Lag, r.Lag)
+		}
+	}
 }
 
 func (l *link) add(p *nodeapi.LogSynced) {

@@ -36,6 +36,7 @@ type flow struct {
 	Cluster      bool // Name is another cluster
 	Namespace    string
 	Lag          float64 // seconds; -1 if a partition hasn't begun
+	AtMost       bool    // Lag is only a bound
 	Level, State string
 }
 
@@ -122,7 +123,7 @@ func flowOfFeed(r *feedRow, links []link) flow {
 }
 
 func flowOfLink(l link, lateAfter float64) flow {
-	f := flow{Name: l.Cluster, Kind: "cluster", Cluster: true, Lag: l.Lag, Level: string(health.Warning)}
+	f := flow{Name: l.Cluster, Kind: "cluster", Cluster: true, Lag: l.Lag, AtMost: true, Level: string(health.Warning)}
 	switch {
 	case l.InSync > 0:
 		f.State = "full sync"
@@ -151,11 +152,11 @@ func merge(list []flow, f flow) []flow {
 	if i < 0 {
 		return append(list, f)
 	}
-	lag := higherLag(list[i].Lag, f.Lag)
+	lag, atMost := higherLag(list[i].Lag, f.Lag), list[i].AtMost || f.AtMost
 	if f.severity() > list[i].severity() {
 		list[i] = f
 	}
-	list[i].Lag = lag
+	list[i].Lag, list[i].AtMost = lag, atMost
 	return list
 }
 

@@ -49,3 +49,16 @@ func TestMap(t *testing.T) {
 		}
 	}
 }
+
+// The table of links shows the figure of the map, where a changefeed measures one.
+func TestLinksHaveTheirChangefeedsLag(t *testing.T) {
+	links := []link{{Cluster: "b", Lag: 9}, {Cluster: "b", Incoming: true, Lag: 8}, {Cluster: "c", Lag: 7}}
+	feeds := []feedRow{{root: "sync-default-to-b", Sink: "zankv://b:1", Lag: 0.5}}
+	m := mapOf(links, feeds)
+	measureLinks(links, feeds)
+	for i, f := range []flow{m.Out[0], m.In[0], m.Out[1]} {
+		if l := links[i]; l.Cluster != f.Name || l.Lag != f.Lag || l.Exact == f.AtMost || l.Exact != (i == 0) {
+			t.Errorf("the table has %+v, and the map %+v", l, f)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 )
 
@@ -40,6 +41,12 @@ func (l *Live) Events(ctx context.Context, from func(partition uint32) feed.From
 		})
 	}
 	return group.Wait()
+}
+
+// TimeAfter returns the time (ns) of a partition's first event after a position, or 0 if none can be read.
+func (l *Live) TimeAfter(ctx context.Context, partition uint32, after event.Position) int64 {
+	at, _, _ := l.eventAt(ctx, partition, feed.AfterPosition(after))
+	return at
 }
 
 // Retained returns a place in a partition's log if the log can be read from there, and otherwise its beginning.

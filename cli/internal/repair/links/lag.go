@@ -6,6 +6,8 @@ import (
 	"math"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/client"
@@ -19,6 +21,10 @@ import (
 type Lag struct {
 	Entries uint64
 	Time    int64 // To has every change up to this time (ns since 1970); 0 if unknown
+
+	// lacking has the place after which To lacks events, for each such partition of From. Only Link.Lag needs it.
+	lacking map[uint32]*replaypb.SenderPlace
+	oldest  int64 // the time of the oldest change that To may lack; 0 if unknown
 }
 
 // Add adds the lag of another namespace.
@@ -27,14 +33,17 @@ func (l *Lag) Add(m Lag) {
 	if l.Time == 0 || m.Time != 0 && m.Time < l.Time {
 		l.Time = m.Time
 	}
+	if l.oldest == 0 || m.oldest != 0 && m.oldest < l.oldest {
+		l.oldest = m.oldest
+	}
 }
 
 // Behind returns the age of the oldest change that To may lack.
 func (l Lag) Behind() time.Duration {
-	if l.Entries == 0 || l.Time <= 0 {
+	if l.Entries == 0 || l.oldest <= 0 {
 		return 0
 	}
-	return max(0, time.Since(time.Unix(0, l.Time)))
+	return max(0, time.Since(time.Unix(0, l.oldest)))
 }
 
 // Lag compares To's checkpoints with the last events of From's partitions. It fails with failure.Refused if
@@ -44,7 +53,39 @@ func (l Link) Lag(ctx context.Context, namespace string) (Lag, error) {
 	if err != nil {
 		return Lag{}, err
 	}
-	return l.LagBehind(ctx, goal)
+	lag, err := l.LagBehind(ctx, goal)
+	if err == nil && len(lag.lacking) > 0 {
+		lag.oldest = oldestLacking(ctx, goal.source, lag.lacking)
+	}
+	return lag, err
+}
+
+// exactAfter is the age of a checkpoint from which the event after it is read. In a quiet partition, that may be much
+// younger. lookupsAtOnce bounds these reads.
+const exactAfter, lookupsAtOnce = 3 * time.Second, 256
+
+// oldestLacking returns the time of the oldest event after some places. One that can't be read counts as old as its
+// place.
+func oldestLacking(ctx context.Context, source *contents.Live, places map[uint32]*replaypb.SenderPlace) int64 {
+	times := make(chan int64, len(places))
+	var group errgroup.Group
+	group.SetLimit(lookupsAtOnce)
+	for n, s := range places {
+		group.Go(func() error {
+			written := s.Time
+			if at := checkpoint(s.Reached); at.Done == store.AllDone && time.Since(time.Unix(0, written)) > exactAfter {
+				written = max(written, source.TimeAfter(ctx, n, at.Position))
+			}
+			times <- written
+			return nil
+		})
+	}
+	_ = group.Wait() // the functions return no errors
+	oldest := int64(math.MaxInt64)
+	for range places {
+		oldest = min(oldest, <-times)
+	}
+	return oldest
 }
 
 // Goal has the last events of From's partitions of one database, at some moment.
@@ -90,7 +131,7 @@ func (l Link) lagBehind(ctx context.Context, goal *Goal) (Lag, error) {
 			"by a full sync: zankv-cdc changefeed list --nodes "+l.From.String(),
 			"%s of %s has grown before %s had all its changes", namespace, l.From.ID, l.To.ID)
 	}
-	all := Lag{Time: math.MaxInt64}
+	all := Lag{Time: math.MaxInt64, lacking: map[uint32]*replaypb.SenderPlace{}}
 	for n, source := range sources {
 		sharing := from.Sharing(uint32(n), to)
 		for target := range sharing.All() {
@@ -108,9 +149,15 @@ func (l Link) lagBehind(ctx context.Context, goal *Goal) (Lag, error) {
 					l.From.ID, namespace, target, l.To.ID, namespace, n)
 			}
 			all.Time = min(all.Time, s.Time)
+			at, other := checkpoint(s.Reached), all.lacking[uint32(n)]
+			if primacy.Behind(at, Position(source.LastEvent)) &&
+				(other == nil || at.Compare(checkpoint(other.Reached)) < 0) {
+				all.lacking[uint32(n)] = s
+			}
 		}
 		all.Entries += furthest(places, sharing, l.From.ID, namespace, uint32(n), Position(source.LastEvent))
 	}
+	all.oldest = all.Time
 	return all, nil
 }
 
