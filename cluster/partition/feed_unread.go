@@ -34,7 +34,7 @@ func (u *unreadTimes) refine(r *Replica, now time.Time, consumers []event.Consum
 			if err != nil || next.at.IsZero() {
 				continue
 			}
-			written = time.Unix(0, next.time)
+			written = time.Unix(0, next.time).Truncate(time.Millisecond) // the rest counts events
 		}
 		known[c.Position], c.Lag = written, max(now.Sub(written), 0)
 	}
