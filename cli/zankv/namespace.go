@@ -125,7 +125,7 @@ func setNamespace(c *cli.Context, store *etcdmeta.Store) error {
 		return err
 	}
 	var done []string
-	ns, err := admin.Update(c.Context, store, c.String("namespace"), func(ns *meta.Namespace) error {
+	ns, err := admin.Configure(c.Context, store, c.String("namespace"), func(ns *meta.Namespace) error {
 		done = nil
 		var options []*meta.Option
 		for _, change := range changes {

@@ -23,6 +23,12 @@ const (
 	defaultGrace = 24 * time.Hour
 )
 
+// officeStore is an admin.Store whose writes fail once the driver is deposed.
+type officeStore struct {
+	meta.Catalog
+	meta.Watcher
+}
+
 // createNamespace answers POST /cluster/namespace/create. The parameters are those of
 // meta.Options.
 func (l *leader) createNamespace(r *http.Request) (any, error) {
@@ -34,10 +40,7 @@ func (l *leader) createNamespace(r *http.Request) (any, error) {
 		ns.ImplyHash()
 	}
 	ns.Name = r.FormValue("namespace")
-	store := struct {
-		meta.Catalog
-		meta.Watcher
-	}{l.office, l.opts.Meta}
+	store := officeStore{l.office, l.opts.Meta}
 	created, err := admin.CreateNamespace(r.Context(), store, admin.CreateOptions{Namespace: ns, Wait: createWithin})
 	if err != nil {
 		return nil, err
@@ -84,7 +87,7 @@ func (l *leader) changeNamespace(r *http.Request, change func(*meta.Namespace) e
 	if err := meta.ValidateNamespaceName(name); err != nil {
 		return nil, refuse(http.StatusBadRequest, "parameter namespace: %v", err)
 	}
-	changed, err := admin.Update(r.Context(), l.office, name, change)
+	changed, err := admin.Configure(r.Context(), officeStore{l.office, l.opts.Meta}, name, change)
 	if err != nil {
 		return nil, err
 	}

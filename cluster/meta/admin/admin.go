@@ -36,7 +36,8 @@ type CreateOptions struct {
 
 // CreateNamespace waits for enough suitable live nodes, places the namespace on the nodes that are
 // live by then, and stores it, with its password as Hasher leaves it. meta.ErrExists: the name is
-// taken. placement.ErrTooFewNodes: too few nodes appeared in time.
+// taken. placement.ErrTooFewNodes: too few nodes appeared in time. meta.ErrUnknownDC: none of the
+// nodes is in one of its LeaderDCs.
 func CreateNamespace(ctx context.Context, s Store, o CreateOptions) (meta.Namespace, error) {
 	ns := o.Namespace
 	if err := ns.Validate(); err != nil {
@@ -45,6 +46,11 @@ func CreateNamespace(ctx context.Context, s Store, o CreateOptions) (meta.Namesp
 	v, candidates, err := candidates(ctx, s, &o)
 	if err != nil {
 		return ns, err
+	}
+	if ns.Database == 0 { // a database copies the stored settings of its namespace
+		if err := v.CheckLeaderDCs(&ns, nil); err != nil {
+			return ns, err
+		}
 	}
 	placements, err := placement.Initial(ns, candidates)
 	if err != nil {

@@ -23,11 +23,18 @@ func namespace(partitions, replicas int) meta.Namespace {
 
 func addNode(t *testing.T, s *memmeta.Store) meta.NodeID {
 	t.Helper()
+	return addNodeIn(t, s, "dc1")
+}
+
+func addNodeIn(t *testing.T, s *memmeta.Store, dc string) meta.NodeID {
+	t.Helper()
 	id, err := s.AllocateNodeID(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.RegisterNode(t.Context(), metatest.Node(id)); err != nil {
+	node := metatest.Node(id)
+	node.Tags["dc_info"] = dc
+	if _, err := s.RegisterNode(t.Context(), node); err != nil {
 		t.Fatal(err)
 	}
 	return id
