@@ -33,7 +33,9 @@ func (s *situation) picture() *placement.Picture {
 		p.Nodes = append(p.Nodes, placement.Node{ID: id, AwaySince: s.awaySince(id)})
 	}
 	for name, ns := range s.view.Namespaces {
-		p.Namespaces = append(p.Namespaces, placement.Namespace{Name: name, Replicas: ns.Replicas, Tags: ns.Tags})
+		p.Namespaces = append(p.Namespaces, placement.Namespace{
+			Name: name, Replicas: ns.Replicas, Tags: ns.Tags, LeaderDCs: s.view.LeaderDCs(name),
+		})
 		for i := range ns.Partitions {
 			p.Partitions = append(p.Partitions, s.partition(&ns.Partitions[i].Placement))
 		}

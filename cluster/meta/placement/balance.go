@@ -41,10 +41,9 @@ func (b *board) leaderLayer(total tally) layer {
 	}
 }
 
-// canMove reports whether a healthy partition may move a replica for balance. The move must not
-// crowd the replicas.
+// canMove reports whether a healthy partition may move a replica for balance.
 func (b *board) canMove(p *part, from, to int) bool {
-	return b.takes(p, to) && b.well(p) && !b.crowds(p, from, to)
+	return b.takes(p, to) && b.well(p) && !b.worsens(p, from, to)
 }
 
 func (b *board) canLead(p *part, _, to int) bool {

@@ -40,7 +40,7 @@ func (b *board) refine(d drafts) {
 func (b *board) canRedraft(p *part, from, to int) bool {
 	c := p.draft
 	switch {
-	case b.crowds(p, from, to):
+	case b.worsens(p, from, to):
 		return false
 	case from == c.to:
 		chosen := slices.Contains(p.joining, from) || c.from != none && b.nodes[c.from].ReplaceBy == b.nodes[from].ID

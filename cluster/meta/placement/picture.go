@@ -66,6 +66,8 @@ type Namespace struct {
 	Replicas int
 	// Tags are the node tags that the replicas require, as in meta.Namespace.
 	Tags map[string]string
+	// LeaderDCs are the data centres in which the leaders should be, or nil for any.
+	LeaderDCs []string
 }
 
 // Partition is a raft group with its replicas.

@@ -17,6 +17,9 @@
 //     spread allows. Partitions with one replica leave no choice of leaders, so a node may then lead one
 //     more or less over all.
 //
+// If a namespace names data centres for its leaders, each partition keeps a replica in one of them.
+// Balance never takes the last one away, and a new replica goes there first, as far as spread allows.
+//
 // A good replica is removed only if as many good ones as wanted are left. Spread is a repair: it moves
 // the replicas of healthy partitions whenever rules 2 to 4 have nothing to do, to nodes that have been
 // back for a quarter of the grace time. Balance moves replicas only while balancing is allowed and
@@ -132,7 +135,7 @@ func Initial(ns meta.Namespace, candidates []Candidate) ([]meta.Placement, error
 // emptyBoard returns the candidates and the namespace without replicas. What the candidates hold of
 // other namespaces counts for the balance over all. Each replica that a node has less there is better.
 func emptyBoard(ns meta.Namespace, candidates []Candidate) *board {
-	p := &Picture{Namespaces: []Namespace{{Name: ns.Name, Replicas: ns.Replicas}}}
+	p := &Picture{Namespaces: []Namespace{{Name: ns.Name, Replicas: ns.Replicas, LeaderDCs: ns.LeaderDCNames()}}}
 	for _, c := range candidates {
 		p.Nodes = append(p.Nodes, Node{ID: c.ID, Tags: map[string]string{dcTag: c.DC, rackTag: c.Rack}})
 	}
@@ -148,7 +151,7 @@ func emptyBoard(ns meta.Namespace, candidates []Candidate) *board {
 	}
 	everything := func(*part) bool { return true }
 	b.replicas.open, b.leaders.open = everything, everything
-	b.replicas.allowed = func(p *part, from, to int) bool { return b.takes(p, to) && !b.crowds(p, from, to) }
+	b.replicas.allowed = func(p *part, from, to int) bool { return b.takes(p, to) && !b.worsens(p, from, to) }
 	b.leaders.allowed = func(p *part, _, to int) bool { return slices.Contains(p.voters, to) }
 	return b
 }

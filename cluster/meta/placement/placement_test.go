@@ -266,3 +266,16 @@ func BenchmarkInitial(b *testing.B) {
 		}
 	}
 }
+
+func TestInitialGivesEachPartitionAReplicaInALeaderDC(t *testing.T) {
+	ns := meta.Namespace{Name: "default", Partitions: 10, Replicas: 3, LeaderDCs: "e"}
+	var candidates []Candidate
+	for i, dc := range []string{"a", "b", "c", "d", "e"} {
+		candidates = append(candidates, Candidate{ID: meta.NodeID(i + 1), DC: dc})
+	}
+	for _, p := range must(Initial(ns, candidates)) {
+		if !p.Has(5) {
+			t.Errorf("%s is on %v", p.Partition, p.Nodes)
+		}
+	}
+}

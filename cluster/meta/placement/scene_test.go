@@ -20,7 +20,7 @@ import (
 //	                node 3 dc_info=a rack=r1 ssd    with these tags, or with more of them
 //	                node 3 stop | start | drain | replace=4 | lose-disk | forget | disk=100 free=20 spare=5 (in GB)
 //	                node 3 back | behind | unfit    has just started again; isn't caught up; refuses to lead
-//	                namespace default replicas=3 tags=ssd
+//	                namespace default replicas=3 tags=ssd leaders=a,b
 //	                default-0 1 2 3 size=5          a partition with its voters, 5 GB
 //	                settings balancing=false upgrading=true stable=6
 //	wait 17m      lets time pass
@@ -135,6 +135,8 @@ func (w *world) set(words []string) {
 				w.Namespaces[i].Replicas = must(strconv.Atoi(value))
 			case "tags":
 				w.Namespaces[i].Tags = map[string]string{value: ""}
+			case "leaders":
+				w.Namespaces[i].LeaderDCs = strings.Split(value, ",")
 			}
 		}
 	case "settings":
