@@ -183,7 +183,7 @@ func (n *Node) openFrontEnd() (err error) {
 	n.primary = primary.New(primary.Options{
 		ID: n.id, ClusterID: o.ClusterID, Meta: n.known, Table: n.table, Roles: n.roles, Logger: o.Logger,
 		Nodes: n.peers, Peers: direct.HTTP(1, n.gate.DialAny(nil)), Ports: o.Listeners.Sentinel, Now: o.clock(),
-		Slow: n.fitness.Slow,
+		Avoids: n.fitness.Avoids,
 	})
 	n.backend = &frontend.Backend{
 		ID: n.id, Meta: n.known, Table: n.table, Latency: n.latency, Transport: n.transport, Stats: &n.stats,

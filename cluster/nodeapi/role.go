@@ -51,7 +51,7 @@ type Primary struct {
 	// own Sentinel port; "" if it has none.
 	Master   string `json:"master,omitempty"`
 	Sentinel string `json:"sentinel,omitempty"`
-	// Avoid says that the node is slow, or outside the namespace's leader_dcs. Another one is the better master.
+	// Avoid says that the node is too slow to lead, or outside the namespace's leader_dcs. Another is the better master.
 	Avoid bool `json:"avoid,omitempty"`
 	// Hears has the ids of the Sentinel peers that answer the node, separated by spaces.
 	Hears string `json:"hears,omitempty"`

@@ -21,6 +21,8 @@ type Group struct {
 	Voters []uint64
 	// Far means that their leaders belong in other data centres than this node's. Its distance is no fault then.
 	Far bool
+	// Chosen has the voters in the data centres that are named for their leaders, if this node is one of them.
+	Chosen []uint64
 }
 
 // Cause names the part of a node that is slow.
@@ -70,7 +72,9 @@ func (c Cluster) compareIn(g Group, self uint64) Lag {
 		return f.Scheduling + max(f.Sync, c.toQuorum(g, leader, func(f *Figures) time.Duration { return f.Sync }))
 	}
 	lag := Lag{Commit: commit(self, own)}
-	if g.Far {
+	// An operator who names a data centre accepts its distance. Lines count only against another named voter.
+	quicker := func(id uint64) bool { return c[id] != nil && muchLonger(lag.Commit, commit(id, c[id])) }
+	if g.Far || len(g.Chosen) > 0 && !slices.ContainsFunc(g.Chosen, quicker) {
 		lag.Commit = own.Scheduling + own.Sync
 	}
 	if lag.Commit >= Broken || !muchLonger(lag.Commit, c.usual(g, commit)) { // a node that is cut off leads nothing

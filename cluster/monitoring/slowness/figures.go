@@ -25,6 +25,9 @@ type Verdict struct {
 	Slow, Lags bool
 	// GaveWay means that it led when it became slow, a moment ago.
 	GaveWay bool
+	// Spared means that it is Slow for its lines or its load, while its disk and CPU are healthy. It goes on leading
+	// the namespaces that name its data centre. Release 1.4.0 ignores the flag, and gives it no leadership.
+	Spared bool
 }
 
 // RoundTrip returns that to a node, which is Broken if there is no measurement.
@@ -40,13 +43,13 @@ func (f *Figures) RoundTrip(to uint64) time.Duration {
 //
 //	offset  size
 //	0       1     version: 1
-//	1       1     flags: 1 Slow, 2 Lags, 4 GaveWay
+//	1       1     flags: 1 Slow, 2 Lags, 4 GaveWay, 8 Spared
 //	2       4     Sync
 //	6       4     Scheduling
 //	10      12    for each round trip: the node's id (8), the time (4)
 const version, headBytes, lineBytes = 1, 10, 12
 
-func (v *Verdict) flags() []*bool { return []*bool{&v.Slow, &v.Lags, &v.GaveWay} }
+func (v *Verdict) flags() []*bool { return []*bool{&v.Slow, &v.Lags, &v.GaveWay, &v.Spared} }
 
 // Encode returns the bytes that Decode takes.
 func (f *Figures) Encode() []byte {

@@ -155,10 +155,10 @@ func TestJudge(t *testing.T) {
 }
 
 func TestFiguresTravel(t *testing.T) {
-	want := &Figures{ms, 2 * ms, map[uint64]time.Duration{7: Broken}, Verdict{Slow: true, GaveWay: true}}
+	want := &Figures{ms, 2 * ms, map[uint64]time.Duration{7: Broken}, Verdict{Slow: true, GaveWay: true, Spared: true}}
 	b := want.Encode()
 	if got := Decode(b); !reflect.DeepEqual(got, want) ||
-		fmt.Sprintf("%x", b) != "0105e8030000d00700000700000000000000ffffffff" {
+		fmt.Sprintf("%x", b) != "010de8030000d00700000700000000000000ffffffff" {
 		t.Errorf("%x: got %+v, want %+v", b, got, want)
 	}
 	for _, bad := range [][]byte{nil, b[:9], b[:11], append([]byte{2}, b[1:]...)} {

@@ -1,7 +1,6 @@
 package fitness
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -44,7 +43,7 @@ type Meter struct {
 	last  atomic.Pointer[State]
 
 	// The goroutine of Run owns the fields below.
-	judge            slowness.Judge
+	panel            slowness.Panel
 	sync, scheduling slowness.Series
 	view             *meta.View
 	groups           []slowness.Group // of view
@@ -57,7 +56,7 @@ type Meter struct {
 // State is the immutable result of a round.
 type State struct {
 	slowness.Figures
-	// Lag is zero unless the node is slow, and has lagged lately.
+	// Lag is zero unless the node has lagged lately.
 	Lag slowness.Lag
 	// Cut are the nodes that this one has had no line to for a while, although they run.
 	Cut []uint64
@@ -116,25 +115,24 @@ func (m *Meter) Run(ctx context.Context) error {
 func (m *Meter) endRound() *State {
 	m.followPlacement()
 	was, now, self := m.State(), m.measure(), uint64(m.o.ID)
-	others := maps.Clone(now.Cluster)
 	now.Cluster[self] = &now.Figures
-	var lag slowness.Lag
-	if m.o.Raft.Unfit()&multiraft.UnfitDisk == 0 { // package disk has that case, with a hold of its own
-		lag = now.Cluster.Compare(self, m.groups)
+	groups := m.groups
+	if m.o.Raft.Unfit()&multiraft.UnfitDisk != 0 { // package disk has that case, with a hold of its own
+		groups = nil
 	}
-	if now.Verdict = m.judge.Next(lag, m.leads(), others); m.judge.Lagging() {
-		now.Lag = cmp.Or(lag, was.Lag)
-	}
+	now.Verdict, now.Lag = m.panel.Next(now.Cluster, self, groups, m.leads())
 	if cut := now.Cluster.Cut(self); len(cut) == 0 {
 		m.cutFor = 0
 	} else if m.cutFor++; m.cutFor >= cutAfter {
 		now.Cut = cut
 	}
 	m.last.Store(now)
-	m.o.Raft.SetUnfit(multiraft.UnfitSlow, now.Slow)
-	if now.Slow && !was.Slow {
+	// Raft's flag holds for all partitions. Handicap keeps a spared node from leading the others.
+	m.o.Raft.SetUnfit(multiraft.UnfitSlow, now.Slow && !now.Spared)
+	if now.Slow && (!was.Slow || was.Spared && !now.Spared) {
 		m.o.Logger.Warn("this node is much slower than the others: it gives up its leaderships",
-			"cause", string(lag.Cause), "own", lag.Own.String(), "usual", lag.Usual.String())
+			"cause", string(now.Lag.Cause), "own", now.Lag.Own.String(), "usual", now.Lag.Usual.String(),
+			"except_in_leader_dcs", now.Spared)
 	} else if was.Slow && !now.Slow {
 		m.o.Logger.Info("this node has kept up with the others for a while: it may lead again")
 	}
@@ -179,11 +177,10 @@ func (m *Meter) followPlacement() {
 		return
 	}
 	groups, peers := map[string]slowness.Group{}, map[uint64]bool{}
-	for name, ns := range view.Namespaces {
-		far := !view.MayLead(name, m.o.ID)
+	for _, ns := range view.Namespaces {
 		for i := range ns.Partitions {
 			if p := &ns.Partitions[i].Placement; p.Has(m.o.ID) {
-				g := slowness.Group{Voters: votersOf(p), Far: far}
+				g := groupOf(view, p, m.o.ID)
 				groups[fmt.Sprint(g)] = g
 				for _, id := range g.Voters {
 					peers[id] = true

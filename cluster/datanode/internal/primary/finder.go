@@ -37,8 +37,8 @@ type Options struct {
 	// Ports are the Sentinel ports by namespace. Run closes them.
 	Ports  map[string]net.Listener
 	Logger *slog.Logger
-	// Slow is fitness.Meter.Slow.
-	Slow func(node uint64) bool
+	// Avoids is fitness.Meter.Avoids.
+	Avoids func(namespace string) bool
 	// Now is the system's clock, like time.Now.
 	Now func() time.Time
 
@@ -227,7 +227,7 @@ func answerOf(o *Options, view *meta.View, ns *meta.Namespace, role nodeapi.Role
 	if self != nil {
 		a.Sentinel = portOf(self, self.SentinelPorts[ns.Name])
 	}
-	a.Avoid = o.Slow(uint64(o.ID)) || !view.MayLead(ns.Name, o.ID)
+	a.Avoid = o.Avoids(ns.Name)
 	a.Writable = inContact && !role.SyncerWriteOnly && !ns.Deleted() && (self == nil || self.Role == "")
 	return a
 }
