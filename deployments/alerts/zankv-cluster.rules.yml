@@ -356,7 +356,7 @@ groups:
           severity: warning
         annotations:
           summary: "The {{ $labels.cause }} of node {{ $labels.node }} is slow: {{ $value | humanizeDuration }}, against {{ with printf `zankv_node_lag_usual_seconds{node=%q}` $labels.node | query }}{{ . | first | value | humanizeDuration }}{{ end }} on the other nodes"
-          action: "The others lead meanwhile, and only this node's own clients wait. placedriver ctl health says what to check."
+          action: "placedriver ctl health says what to check, and whether the other nodes lead meanwhile."
 
       - alert: ZanKVLineCut
         expr: max by (node) (zankv_health_finding{code="line-cut"}) > 0
@@ -366,6 +366,15 @@ groups:
         annotations:
           summary: "Node {{ $labels.node }} answers only some of the other nodes"
           action: "A node that reaches both ends leads meanwhile, so don't stop one. placedriver ctl health names the line."
+
+      - alert: ZanKVLeaderDisplaced
+        expr: max by (partition) (zankv_health_finding{code="leader-displaced"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Leaders of {{ $labels.partition }} are outside the data centres in its leader_dcs"
+          action: "Clients in those data centres wait for another site. placedriver ctl health says why."
 
       - alert: ZanKVRetentionCut
         expr: max by (node) (zankv_health_finding{code="retention-cut"}) > 0

@@ -6,7 +6,7 @@ import (
 	"github.com/zankv/zankv/cluster/monitoring/slowness"
 )
 
-// NodeSlow means that a node is much slower than the others, and leaves its leaderships to them.
+// NodeSlow means that a node is much slower than the others. It usually leaves its leaderships to them.
 const NodeSlow Code = "node-slow"
 
 // LineCut means that two running nodes don't reach each other. While a third one leads, nothing else shows that.
@@ -24,10 +24,18 @@ func slowNode(p *Picture) []Finding {
 	if !lags {
 		return nil
 	}
+	does, action := "and avoids leading", cause.action
+	switch {
+	case !p.Verdict.Slow:
+		does = "but goes on leading, because the previous leader was slow until it handed over"
+		action += ". If the node is healthy, its load is too high. If not, restart it, so that others lead"
+	case p.Verdict.Spared:
+		does = "and avoids leading, except for namespaces whose leader_dcs leave no better node"
+	}
 	return []Finding{{Code: NodeSlow, Severity: Warning, Node: p.Node,
-		Reason: fmt.Sprintf("%s is slow, and avoids leading: %s %.1f ms, against %.1f ms on the other nodes",
-			p.node(p.Node), cause.figure, 1000*p.Lag.Own.Seconds(), 1000*p.Lag.Usual.Seconds()),
-		Action: cause.action}}
+		Reason: fmt.Sprintf("%s is slow, %s: %s %.1f ms, against %.1f ms on the other nodes",
+			p.node(p.Node), does, cause.figure, 1000*p.Lag.Own.Seconds(), 1000*p.Lag.Usual.Seconds()),
+		Action: action}}
 }
 
 func cutLines(p *Picture) (all []Finding) {

@@ -233,9 +233,10 @@ func (m *Health) ping(w http.ResponseWriter, _ *http.Request) {
 
 // Look makes a new picture of the node.
 func (m *Health) Look(ctx context.Context) *health.Picture {
+	judged := m.o.Fitness.State()
 	p := &health.Picture{
 		Node: uint64(m.o.Self.ID), Now: time.Now(), Election: m.o.Raft.ElectionTimeout(), Disk: m.o.Space.Disk(),
-		Etcd: *m.etcd.Load(), Lag: m.o.Fitness.State().Lag, Cut: m.o.Fitness.State().Cut,
+		Etcd: *m.etcd.Load(), Lag: judged.Lag, Verdict: judged.Verdict, Cut: judged.Cut,
 	}
 	p.Pace, p.LogCutTo, p.LogDisk = m.o.Latency.Now(), m.o.Space.LogCutTo(), m.o.Space.LogDisk()
 	log := m.o.Log.Stats()
@@ -271,6 +272,7 @@ func (m *Health) Look(ctx context.Context) *health.Picture {
 		lookAtCluster(p, view)
 		p.LateBackups, p.Restores = lateBackups(view, p.Now), unfinishedRestores(view)
 		m.lookAtPlacement(p, view)
+		p.Displaced = displacements(view, m.o.Self.ID, p.Replicas)
 	}
 	p.StaleNamespaces = m.o.Meta.StaleMetadata(groups)
 	if m.o.Feeds != nil {
