@@ -38,7 +38,9 @@ func TestUnknownLeaderDCIsRefused(t *testing.T) {
 			return func(ns *meta.Namespace) error { return meta.FindOption(option).Set(ns, text) }
 		}
 		for _, store := range []Store{s, justOpened{s}} {
-			for names, refused := range map[string]bool{"north": true, "west, north": true, "west, east": false, "": false} {
+			for names, refused := range map[string]bool{
+				"north": true, "west, north": true, "west, east": false, "": false,
+			} {
 				_, err := Configure(t.Context(), store, ns.Name, set("leader_dcs", names))
 				want("set "+names, err, refused)
 			}
@@ -50,7 +52,9 @@ func TestUnknownLeaderDCIsRefused(t *testing.T) {
 		stored.Name, stored.Database = ns.Name+"_db1", 1
 		_, err = CreateNamespace(t.Context(), s, CreateOptions{Namespace: stored})
 		want("a database", err, false)
-		for _, change := range [][2]string{{"max_clients", "9"}, {"leader_dcs", "gone,east"}, {"leader_dcs", "gone,north"}} {
+		for _, change := range [][2]string{
+			{"max_clients", "9"}, {"leader_dcs", "gone,east"}, {"leader_dcs", "gone,north"},
+		} {
 			_, err := Configure(t.Context(), s, ns.Name, set(change[0], change[1]))
 			want(change[1], err, change[1] == "gone,north")
 		}

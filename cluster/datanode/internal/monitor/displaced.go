@@ -25,7 +25,8 @@ func displacements(view *meta.View, self meta.NodeID, held []health.Replica) (al
 		}
 		at := slices.IndexFunc(all, func(d health.Displacement) bool { return d.Namespace == r.Namespace })
 		if at < 0 {
-			at, all = len(all), append(all, health.Displacement{Namespace: r.Namespace, DCs: view.LeaderDCs(r.Namespace)})
+			at = len(all)
+			all = append(all, health.Displacement{Namespace: r.Namespace, DCs: view.LeaderDCs(r.Namespace)})
 		}
 		if all[at].Led++; !slices.ContainsFunc(p.Placement.Nodes, chosen) {
 			all[at].Unplaced = r.Partition
