@@ -22,6 +22,12 @@ func authKeys(who *session, r *command.Reply, password []byte) {
 		r.Error(wrongPass)
 		return
 	}
+	if locked != nil && who.anonymous.Load() {
+		if who.join(""); who.surplus {
+			r.Error(tooManyClients)
+			return
+		}
+	}
 	who.password = append([]byte{}, password...)
 	who.lookUp()
 	r.OK()

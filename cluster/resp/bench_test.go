@@ -122,7 +122,7 @@ func BenchmarkTrace(b *testing.B) {
 	socket, _ := net.Pipe()
 	defer socket.Close()
 	c := newConn(cl.nodes[0].srv, socket, NamespacePort, "default")
-	c.srv.tenants.admit(&c.session, "default")
+	c.srv.tenants.enter(&c.session, "default", false)
 	c.srv.slowFrom.Store(math.MaxInt64) // on a busy machine some commands would count as slow
 	args := [][]byte{[]byte("GET"), []byte("k")}
 	spec := command.Lookup(args[0])

@@ -17,6 +17,12 @@ func (c *conn) command(args [][]byte) {
 	if problem != "" && c.isHTTP(args) {
 		return
 	}
+	if c.session.anonymous.Load() {
+		// A displaced connection ends here, or each wrong password in its buffer would keep it for longer.
+		if c.session.maybeAdmit(); c.session.surplus || c.session.abandoned.Load() {
+			problem, c.closing = tooManyClients, true
+		}
+	}
 	if problem == "" && c.session.needsPassword(spec) {
 		problem = c.session.passwordNeeded()
 	}

@@ -237,7 +237,7 @@ func TestReadsAllocateNothing(t *testing.T) {
 			encode("MGET", "a", "b", "c", "d"): 0, encode("EXISTS", "default:a", "b") + encode("MSET", "a", "1", "b", "2", "c", "3"): 0,
 		} {
 			c := newConn(srv, discard{}, NamespacePort, ns.Name)
-			srv.tenants.admit(&c.session, ns.Name)
+			srv.tenants.enter(&c.session, ns.Name, false)
 			in := []byte(strings.Repeat(cmd, 10))
 			round := func() {
 				c.in.buf = append(c.in.buf[:0], in...)

@@ -45,6 +45,7 @@ func (s *session) logIn(user string, secret []byte) bool {
 	s.hasToken = true
 	s.identify()
 	s.lookUp()
+	s.maybeAdmit()
 	return true
 }
 

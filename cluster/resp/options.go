@@ -65,8 +65,8 @@ type Options struct {
 	// DiskHangs reports whether the node's disk has hung for a while (never). It must not block.
 	DiskHangs func() bool
 
-	// MaxClients is the number of connections over all ports (10000). Further ones get an error and
-	// are closed.
+	// MaxClients is the number of connections over all ports (10000). A further one displaces a
+	// connection that has yet to log in, or else gets an error and is closed.
 	MaxClients int
 	// MostClients is the largest value that CONFIG SET takes for MaxClients (no bound). The process
 	// must have file descriptors for so many.

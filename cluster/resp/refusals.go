@@ -15,6 +15,7 @@ type Limit string
 const (
 	nodeClients      Limit = "max_clients"
 	namespaceClients Limit = "namespace_clients"
+	noLogin          Limit = "no_login"
 	unreadReplies    Limit = "unread_replies"
 )
 
@@ -43,7 +44,7 @@ var limitTexts = []struct {
 
 // Limits returns the names of all limits.
 func Limits() []Limit {
-	all := []Limit{nodeClients, namespaceClients, unreadReplies}
+	all := []Limit{nodeClients, namespaceClients, noLogin, unreadReplies}
 	for _, l := range limitTexts {
 		all = append(all, l.limit)
 	}

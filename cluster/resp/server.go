@@ -187,8 +187,9 @@ func (s *Server) unlisten(ln net.Listener) {
 // accept starts a connection's goroutine, or rejects the connection.
 func (s *Server) accept(nc net.Conn, kind PortKind, namespace string) {
 	c := newConn(s, nc, kind, namespace)
+	anonymous := c.session.needsLoginOn(namespace)
 	s.mu.Lock()
-	if stops := s.stopping.Load(); stops || !s.tenants.admit(&c.session, namespace) {
+	if stops := s.stopping.Load(); stops || !s.tenants.enter(&c.session, namespace, anonymous) {
 		s.mu.Unlock()
 		s.turnAway(nc, !stops)
 		return

@@ -39,7 +39,9 @@ type session struct {
 
 	tenant    *tenant     // nil if the session has no connection of its own; written under tenants.mu
 	surplus   bool        // the namespace that it has named has no room for it
-	abandoned atomic.Bool // another client has killed it
+	anonymous atomic.Bool // see anonymous.go; written under tenants.mu
+	left      bool        // its tenant has forgotten it; tenants.mu guards it
+	abandoned atomic.Bool // another client has killed or displaced it
 
 	// needsMaster says that this round had a command that is of no use in a standby; dismissMisled clears it.
 	needsMaster bool
@@ -123,8 +125,11 @@ func (s *session) bind(home string, number int, authed bool) {
 	}
 	s.mu.Unlock()
 	s.password = nil
-	s.join(home)
 	s.lookUp()
+	if !s.anonymous.Load() {
+		s.join(home)
+	}
+	s.maybeAdmit()
 }
 
 // lookUp refreshes the bound namespaces.

@@ -5,13 +5,16 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+
+	"github.com/zankv/zankv/cdc/base/secure"
 )
 
 // A tenant is a namespace with its databases, as the clients of one node use it. A connection belongs to the namespace
 // that it is bound to, or else to the first one that its keys name. Until then it belongs to the tenant "".
 type tenant struct {
 	name     string
-	conns    int // tenants.mu guards it
+	conns    int // without the anonymous ones; tenants.mu guards it
+	open     int // with them, likewise
 	stats    specStats
 	refusals refusals
 	sent     sentScripts
@@ -22,8 +25,9 @@ type tenants struct {
 	srv *Server
 	mu  struct {
 		sync.Mutex
-		byName map[string]*tenant
-		conns  int
+		byName    map[string]*tenant
+		conns     int // without the anonymous ones
+		anonymous anonymousConns
 	}
 }
 
@@ -49,26 +53,85 @@ func (ts *tenants) ofLocked(name string) *tenant {
 	return ts.mu.byName[name]
 }
 
-// admit makes a connection one of a tenant's, unless that exceeds a limit. It may belong to another tenant so far.
+// enter makes a new connection one of a tenant's, unless that exceeds a limit. If the node is full, it closes an
+// anonymous connection.
+func (ts *tenants) enter(s *session, name string, anonymous bool) bool {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	t := ts.ofLocked(name)
+	if !ts.fitsLocked(t, ts.mu.conns, s.from) {
+		return false
+	}
+	// The others alone leave room, so a full node has an anonymous connection. One is enough even if the limit was
+	// lowered, because that closes no connections.
+	if int64(ts.mu.conns+ts.mu.anonymous.len()) >= ts.srv.settings.maxClients.Load() {
+		ts.displaceLocked()
+	}
+	s.tenant = t
+	t.open++
+	if s.anonymous.Store(anonymous); anonymous {
+		ts.mu.anonymous.add(s)
+	} else {
+		t.conns++
+		ts.mu.conns++
+	}
+	return true
+}
+
+func (ts *tenants) displaceLocked() {
+	victim := ts.mu.anonymous.victim(ts.srv.now())
+	if victim == nil { // CONFIG SET has lowered the limit just now
+		return
+	}
+	ts.mu.anonymous.remove(victim)
+	victim.tenant.refusals.add(noLogin)
+	victim.abandoned.Store(true)
+	secure.Raw(victim.socket).Close() // below TLS, whose last alert may wait for the client
+}
+
+// admit counts an open connection as one of a tenant's, unless that exceeds a limit. So far it is anonymous, or
+// belongs to another tenant.
 func (ts *tenants) admit(s *session, name string) bool {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	t, others := ts.ofLocked(name), ts.mu.conns
-	if s.tenant != nil {
+	t, others, anonymous := ts.ofLocked(name), ts.mu.conns, s.anonymous.Load()
+	if !anonymous {
 		others--
+	} else if s.abandoned.Load() { // it was displaced during its login, and another connection has its place
+		return false
 	}
-	if exempt := s.tenant != nil && (name == "" || s.hasToken); !exempt {
-		if limit := ts.exceededLocked(t, others, s.from); limit != "" {
-			t.refusals.add(limit)
-			ts.srv.stats.rejected.Add(1)
-			return false
-		}
+	if exempt := s.hasToken || name == "" && !anonymous; !exempt && !ts.fitsLocked(t, others, s.from) {
+		return false
 	}
-	if s.tenant != nil {
-		s.tenant.conns--
-	}
-	s.tenant, t.conns, ts.mu.conns = t, t.conns+1, others+1
+	ts.leaveLocked(s)
+	s.anonymous.Store(false)
+	s.tenant = t
+	t.open++
+	t.conns++
+	ts.mu.conns++
 	return true
+}
+
+// demote makes another goroutine's connection anonymous. If its client has logged in just now, its next command
+// admits it again.
+func (ts *tenants) demote(s *session) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	if !s.left && !s.anonymous.Swap(true) {
+		s.tenant.conns--
+		ts.mu.conns--
+		ts.mu.anonymous.add(s)
+	}
+}
+
+// fitsLocked reports whether the limits allow a tenant one more connection, and counts the refusal if they don't.
+func (ts *tenants) fitsLocked(t *tenant, others int, from string) bool {
+	limit := ts.exceededLocked(t, others, from)
+	if limit != "" {
+		t.refusals.add(limit)
+		ts.srv.stats.rejected.Add(1)
+	}
+	return limit == ""
 }
 
 // exceededLocked returns the limit that one more connection of a tenant would exceed, or "". The node has so many
@@ -118,8 +181,17 @@ func (ts *tenants) hasNeighbour(t *tenant) bool {
 func (ts *tenants) leave(s *session) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	s.tenant.conns--
-	ts.mu.conns--
+	ts.leaveLocked(s)
+	s.left = true
+}
+
+func (ts *tenants) leaveLocked(s *session) {
+	if s.tenant.open--; s.anonymous.Load() {
+		ts.mu.anonymous.remove(s)
+	} else {
+		s.tenant.conns--
+		ts.mu.conns--
+	}
 }
 
 // noteRefusal counts a refusal of another goroutine's connection.
@@ -129,9 +201,10 @@ func (ts *tenants) noteRefusal(s *session, l Limit) {
 	s.tenant.refusals.add(l)
 }
 
-// join moves a connection of the shared port to a namespace. If that has no room, the connection has to end.
+// join counts an anonymous connection as one of a namespace's, or moves a connection of the shared port there. If
+// the namespace has no room, the connection has to end.
 func (s *session) join(home string) {
-	if s.tenant != nil && s.tenant.name != home {
+	if s.tenant != nil && !s.surplus && (s.tenant.name != home || s.anonymous.Load()) {
 		s.surplus = !s.srv.tenants.admit(s, home)
 	}
 }
@@ -140,7 +213,7 @@ func (s *session) join(home string) {
 type Tenant struct {
 	// Name is "" for the connections of the shared port that have named no namespace.
 	Name string
-	// MaxClients is the namespace's own limit, or 0.
+	// Clients leaves out connections that have yet to log in. MaxClients is the namespace's own limit, or 0.
 	Clients, MaxClients int
 	Commands, Errors    uint64
 	Latency             Latency
@@ -154,7 +227,7 @@ func (s *Server) Tenants() (all []Tenant, maxClients int) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	for name, t := range ts.mu.byName {
-		if _, exists := s.backend.Namespace(name); !exists && name != "" && t.conns == 0 {
+		if _, exists := s.backend.Namespace(name); !exists && name != "" && t.open == 0 {
 			delete(ts.mu.byName, name)
 			continue
 		}

@@ -50,5 +50,8 @@ func (s *Server) NamespacesChanged() {
 		if ends && !who.changesUsers.Load() { // the author of the change gets its reply first
 			c.nc.Close()
 		}
+		if c.excluded() {
+			s.tenants.demote(who)
+		}
 	}
 }
