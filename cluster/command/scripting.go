@@ -34,6 +34,8 @@ func (r *Request) RunsWhenClosed() bool {
 type Caller interface {
 	// CheckCall returns the error for a command line that isn't allowed, or "".
 	CheckCall(spec *Spec, args [][]byte) (d Denial, problem string)
+	// MayLoadScripts reports whether the client may run SCRIPT LOAD. Otherwise its scripts are never stored.
+	MayLoadScripts() bool
 }
 
 // Denial describes a refused command for ACL LOG.

@@ -153,7 +153,7 @@ func (n *Node) openStreams() (err error) {
 	n.databases = &databases.Catalog{
 		ID: n.id, ClusterID: o.ClusterID, Meta: n.known, Table: n.table, Peers: n.peers, Clock: n.clocks.Wall,
 		Limits: &o.Limits, Roles: n.roles, SyncerOnly: o.SyncerOnly,
-		Creating: semaphore.NewWeighted(1),
+		Logger: o.Logger, ScriptHost: replicaHost{n}.scriptHost, Creating: semaphore.NewWeighted(1),
 	}
 	n.clusters = georep.NewClusters(georep.Options{
 		ID: n.id, ClusterID: o.ClusterID, Address: o.grpcAddress(), Meta: n.known, Table: n.table, Raft: n.raft,

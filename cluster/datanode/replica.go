@@ -17,6 +17,11 @@ type replicaHost struct{ n *Node }
 
 func (h replicaHost) Fail(err error) { h.n.fail(err) }
 
+// scriptHost returns the front end for scripts that run without a replica.
+func (h replicaHost) scriptHost(namespace string) partition.ScriptHost {
+	return &frontend.Observer{Server: h.n.front, ID: meta.PartitionID{Namespace: namespace}}
+}
+
 func (h replicaHost) ReplicaOptions(m *meta.Namespace, number int) partition.Options {
 	n, o, id := h.n, &h.n.opts, meta.PartitionID{Namespace: m.Name, Number: number}
 	front := &frontend.Observer{Server: n.front, ID: id}

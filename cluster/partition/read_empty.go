@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -19,6 +20,7 @@ import (
 // would. Its methods may be called concurrently.
 type Empty struct {
 	Limits *command.Limits
+	Logger *slog.Logger // for redis.log; may be nil
 
 	mu struct {
 		sync.Mutex        // held while a function runs
@@ -33,6 +35,8 @@ type EmptyPartition struct {
 	Database  int
 	Cut       store.Partitioning
 	Number    uint32
+	// ScriptHost is required.
+	ScriptHost ScriptHost
 }
 
 // errNeedsPartition ends an evaluation that only a real partition can finish.
@@ -50,15 +54,19 @@ func (eval *evaluator) untouched() bool {
 }
 
 // Answer evaluates a request at the time now, in ms since 1970. A blocking command doesn't wait. If the
-// request changes something, or needs more than keys, Answer returns false and leaves it as it was.
+// request changes something, or needs stored code, Answer returns false and leaves it as it was. The database is
+// created then, so Answer has to finish every script that only reads.
 func (e *Empty) Answer(at EmptyPartition, req *command.Request, now int64) bool {
 	run := &emptyRun{Empty: e, at: at, req: req, now: now}
 	run.tracer = tracer{of: req, used: new(traced)}
+	run.scriptLog = scriptLog{logger: e.Logger, partition: fmt.Sprintf("%s-%d", at.Namespace, at.Number)}
 	before := len(req.Reply.Buf)
 	err := run.request()
 	if err != nil {
 		req.Reply.Rewind(before)
 		req.Result = command.Result{}
+	} else {
+		run.writeLog()
 	}
 	if errors.Is(err, command.ErrMemory) {
 		req.Reply.Error(err.Error())
@@ -71,10 +79,12 @@ func (e *Empty) Answer(at EmptyPartition, req *command.Request, now int64) bool 
 type emptyRun struct {
 	*Empty
 	tracer
-	at  EmptyPartition
-	req *command.Request
-	now int64
-	err error // errNeedsPartition after the first mutation
+	scriptLog
+	outbox outbox
+	at     EmptyPartition
+	req    *command.Request
+	now    int64
+	err    error // errNeedsPartition after the first mutation
 }
 
 func (r *emptyRun) request() error {
@@ -172,7 +182,7 @@ func (r *emptyRun) Eval(c *command.Context, byName bool, keys, args [][]byte) er
 		c.Reply.Error(problem)
 		return nil
 	}
-	return limited(c.Reply, script.Eval(c, run, keys, args, r))
+	return r.limited(c.Reply, func() error { return script.Eval(c, run, keys, args, r) })
 }
 
 // Call implements command.Scripts. It keeps the libraries of the last database that has called one.
@@ -195,27 +205,43 @@ func (r *emptyRun) Call(c *command.Context) error {
 			r.mu.libraries[l.Name] = l
 		}
 	}
-	return limited(c.Reply, r.mu.libraries.Call(c, r))
+	return r.limited(c.Reply, func() error { return r.mu.libraries.Call(c, r) })
 }
 
-// limited turns the error of a script that has exceeded its limits into the reply.
-func limited(reply *command.Reply, err error) error {
+// limited runs a script. If that exceeds its limits, it publishes nothing, and the error is the reply.
+func (r *emptyRun) limited(reply *command.Reply, run func() error) error {
+	published := len(r.req.Published)
+	err := run()
 	if !errors.Is(err, script.ErrLimit) {
 		return err
 	}
+	r.req.Published = r.req.Published[:published]
 	reply.Error(err.Error())
 	return nil
 }
 
-func (r *emptyRun) Load(*command.Context, []byte) error        { return errNeedsPartition }
-func (r *emptyRun) Exists([]byte) (bool, error)                { return false, errNeedsPartition }
-func (r *emptyRun) Flush(*command.Context) error               { return errNeedsPartition }
-func (r *emptyRun) Function(*command.Context) error            { return errNeedsPartition }
-func (r *emptyRun) Publish(command.Publication) (int64, error) { return 0, errNeedsPartition }
-func (r *emptyRun) Log(int, string)                            { r.err = errNeedsPartition }
+func (r *emptyRun) Load(*command.Context, []byte) error { return errNeedsPartition }
+func (r *emptyRun) Flush(*command.Context) error        { return errNeedsPartition }
+func (r *emptyRun) Function(*command.Context) error     { return errNeedsPartition }
+
+// Exists implements command.Scripts. The front end takes its answer from database 0.
+func (r *emptyRun) Exists([]byte) (bool, error) { return false, nil }
+
+// Publish implements script.Host.
+func (r *emptyRun) Publish(m command.Publication) (int64, error) {
+	return r.outbox.publish(r.req, m, r.Limits.Event, r.at.ScriptHost)
+}
 
 // Run implements script.Host.
 func (r *emptyRun) Run(spec *command.Spec, args [][]byte, reply *command.Reply) error {
+	switch {
+	case spec.Scope == command.ScopeConnection:
+		r.at.ScriptHost.AnswerScript(r.req.Scripting.Mode, spec, args, reply)
+		return nil
+	case spec.Run == nil:
+		reply.Error(fmt.Sprintf(notInScript, spec.Name))
+		return nil
+	}
 	local, feed := true, false
 	eachKeyOf(spec, args, func(key []byte) bool {
 		feed = feed || command.IsFeedKey(key)
@@ -224,7 +250,7 @@ func (r *emptyRun) Run(spec *command.Spec, args [][]byte, reply *command.Reply) 
 	})
 	r.noteReads(spec, args)
 	switch at := cursorArgument(spec); {
-	case feed || spec.Run == nil:
+	case feed && spec.Flags&command.Write != 0:
 		return errNeedsPartition
 	case spec.Scope == command.ScopeNamespace && r.at.Cut.Partitions > 1:
 		reply.Error(fmt.Sprintf(wholeInScript, spec.Name))

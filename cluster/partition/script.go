@@ -22,7 +22,7 @@ import (
 type scripts struct {
 	eval    *evaluator
 	req     *command.Request // the request that is evaluated
-	sent    int              // bytes of the messages that it has published
+	outbox  outbox           // of that request
 	ran     time.Duration    // all scripts so far
 	wrote   bool             // the running script has called a command that writes
 	flushed bool             // the request has flushed the scripts, whose rows are still there
@@ -47,9 +47,9 @@ var (
 
 // begin prepares the evaluation of a request, which may be a repeated one.
 func (s *scripts) begin(l *lane, req *command.Request) {
-	s.req, s.sent, req.Result = req, 0, command.Result{}
+	s.req, s.outbox, req.Result = req, outbox{}, command.Result{}
 	s.cursors, s.flushed = &l.cursors, false
-	s.scriptLog = scriptLog{of: s.eval.wiring}
+	s.scriptLog = scriptLog{logger: s.eval.opts.Logger, partition: s.eval.name}
 	s.tracer = tracer{of: req, used: &l.traced}
 	if memo := &s.eval.memo; memo.changed != nil {
 		memo.forgetLibraries()
@@ -165,14 +165,23 @@ func (s *scripts) Run(spec *command.Spec, args [][]byte, reply *command.Reply) e
 // Publish implements script.Host. The messages leave with the answer, so the client's node sends them
 // in the order of its commands.
 func (s *scripts) Publish(m command.Publication) (receivers int64, err error) {
-	if s.sent += len(m.Channel) + len(m.Message) + mutationOverhead; s.sent > s.eval.opts.MaxEventBytes {
+	return s.outbox.publish(s.req, m, s.eval.opts.MaxEventBytes, s.eval.opts.ScriptHost)
+}
+
+// outbox counts the bytes of the messages that a request has published.
+type outbox struct{ sent int }
+
+// publish adds a message to a request's result, and returns the number of its subscribers. host may be nil.
+func (o *outbox) publish(req *command.Request, m command.Publication, limit int, host ScriptHost) (int64, error) {
+	if o.sent += len(m.Channel) + len(m.Message) + mutationOverhead; o.sent > limit {
 		return 0, errPublished
 	}
-	s.req.Published = append(s.req.Published, command.Publication{Sharded: m.Sharded, Channel: bytes.Clone(m.Channel), Message: bytes.Clone(m.Message)})
-	if s.eval.opts.ScriptHost == nil {
+	m.Channel, m.Message = bytes.Clone(m.Channel), bytes.Clone(m.Message)
+	req.Published = append(req.Published, m)
+	if host == nil {
 		return 0, nil
 	}
-	return s.eval.opts.ScriptHost.Subscribers(m.Sharded, m.Channel), nil
+	return host.Subscribers(m.Sharded, m.Channel), nil
 }
 
 // runAlone reverts what a request has changed. The request runs again when nothing is in flight.
@@ -242,6 +251,9 @@ func (s *scripts) noteUnstored(run *script.Script) error {
 	if s.eval.memo.stored[run.SHA] || s.req.Scripting.Closed { // the front end would try to store it after each call
 		return nil
 	}
+	if caller := s.req.Scripting.Caller; caller != nil && !caller.MayLoadScripts() {
+		return nil // the front end would store a flushed script again
+	}
 	_, stored, err := s.eval.applier.store.OwnValue(nil, event.OwnScript, []byte(run.SHA))
 	stored = stored && !s.flushed
 	s.eval.memo.stored[run.SHA], s.req.Unstored = stored, s.req.Unstored || !stored
@@ -256,6 +268,7 @@ func (s *scripts) remember(run *script.Script) {
 	if len(known) == 0 || len(known) >= keptScripts || s.eval.memo.bodies > keptBodies {
 		clear(known)
 		clear(s.eval.memo.stored)
+		clear(s.eval.memo.loaded)
 		s.eval.memo.bodies = 0
 	}
 	known[run.SHA] = run
@@ -280,6 +293,7 @@ func (s *scripts) Load(c *command.Context, body []byte) error {
 		s.change(run.SHA, run.Body)
 	}
 	s.remember(run)
+	s.eval.memo.loaded[run.SHA] = true
 	c.Reply.BulkString(run.SHA)
 	return nil
 }

@@ -7,9 +7,10 @@ import (
 
 // scriptLog holds the messages of redis.log until it is certain that the request won't run again.
 type scriptLog struct {
-	of    *wiring
-	lines []logLine
-	bytes int
+	logger    *slog.Logger // may be nil
+	partition string
+	lines     []logLine
+	bytes     int
 }
 
 type logLine struct {
@@ -23,7 +24,7 @@ const heldLog = 1 << 20
 // Log implements script.Host.
 func (l *scriptLog) Log(level int, text string) {
 	levels := [...]slog.Level{slog.LevelDebug, slog.LevelDebug, slog.LevelInfo, slog.LevelWarn}
-	if l.of.opts.Logger == nil {
+	if l.logger == nil {
 		return
 	}
 	l.lines = append(l.lines, logLine{levels[level], text})
@@ -34,8 +35,8 @@ func (l *scriptLog) Log(level int, text string) {
 
 func (l *scriptLog) writeLog() {
 	for _, line := range l.lines {
-		l.of.opts.Logger.Log(context.Background(), line.level, "a script says",
-			"partition", l.of.name, "text", line.text)
+		l.logger.Log(context.Background(), line.level, "a script says",
+			"partition", l.partition, "text", line.text)
 	}
 	l.lines, l.bytes = nil, 0
 }

@@ -27,7 +27,9 @@ func (s *scripts) Lend(c *command.Context) (answered bool, err error) {
 		return false, nil
 	}
 	sha := script.LowerCase(c.Args[2])
-	if run := s.eval.memo.scripts[string(sha)]; run != nil { // a closed partition may have no row of it
+	// A closed partition may have no row of a loaded script. A script that has only run isn't lent: the borrower
+	// would store it, and its sender may lack the right to that.
+	if run := s.eval.memo.scripts[string(sha)]; run != nil && s.eval.memo.loaded[run.SHA] {
 		c.Reply.BulkString(run.Body)
 		return true, nil
 	}

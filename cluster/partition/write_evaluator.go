@@ -41,6 +41,7 @@ type memo struct {
 	oldValues *bool                     // whether a consumer wants old values; nil if that has to be read
 	scripts   map[string]*script.Script // the scripts that ran lately, by SHA-1
 	stored    map[string]bool           // whether one of them is known to have a row
+	loaded    map[string]bool           // whether one of them has come with SCRIPT LOAD
 	bodies    int                       // their length together
 	libraries script.Libraries          // of functions; nil if they have to be read
 	former    script.Libraries          // those that the next reading can keep
@@ -51,7 +52,7 @@ type memo struct {
 }
 
 func newMemo() memo {
-	return memo{scripts: make(map[string]*script.Script), stored: make(map[string]bool)}
+	return memo{scripts: make(map[string]*script.Script), stored: make(map[string]bool), loaded: make(map[string]bool)}
 }
 
 func newEvaluator(p *proposer) *evaluator {

@@ -12,7 +12,7 @@ import (
 
 // sentScripts are the scripts that a namespace's clients have sent to this node with EVAL, or have loaded while the
 // namespace was closed. EVALSHA may name them on any connection and for any key, and some clients never send a script
-// twice. So all partitions have to store them.
+// twice. So all partitions have to store them. The scripts of a user who may not run SCRIPT LOAD are left out.
 //
 // The list is only a hint, because another node may flush the scripts. A leader then says that it lacks one
 // (command.Result.Unstored).
@@ -118,9 +118,10 @@ func (s *session) sentTo(ns *Namespace) *sentScripts {
 	return &s.srv.tenants.of(ns.home()).sent
 }
 
-// spreadScripts stores the script of an EVAL if it is new, and those whose next try is due. It may end the round.
+// spreadScripts stores the script of an EVAL if it is new and its user may load scripts. It also stores those whose
+// next try is due, which such users have sent. It may end the round.
 func (rd *round) spreadScripts(ns *Namespace, spec *command.Spec, args [][]byte) {
-	if sendsScript(spec) && rd.session.sentTo(ns).isNew(args[1]) {
+	if sendsScript(spec) && rd.session.rights.MayLoadScripts() && rd.session.sentTo(ns).isNew(args[1]) {
 		rd.spread(ns, args[1], false)
 	}
 	rd.spreadDue(ns)

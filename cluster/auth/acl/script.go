@@ -2,6 +2,14 @@ package acl
 
 import "github.com/zankv/zankv/cluster/command"
 
+var (
+	scriptLoad     = command.Lookup([]byte("script")).Subcommand([]byte("load"))
+	scriptLoadArgs = [][]byte{[]byte("script"), []byte("load"), nil}
+)
+
+// MayLoadScripts implements command.Caller. A nil user may.
+func (u *User) MayLoadScripts() bool { return u.Check(scriptLoad, scriptLoadArgs).Reason == Allowed }
+
 // CheckCall implements command.Caller.
 func (u *User) CheckCall(spec *command.Spec, args [][]byte) (d command.Denial, problem string) {
 	denial := Denial{Reason: NoCommand} // redis.acl_check_cmd may ask for a line that lacks arguments

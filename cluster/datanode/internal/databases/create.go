@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/wallclock"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
+	"github.com/zankv/zankv/cluster/partition"
 )
 
 // peerDatabaseWait bounds the creation of a database for another cluster.
@@ -33,6 +35,9 @@ type Catalog struct {
 	Meta       meta.Store
 	Roles      *georep.Roles
 	SyncerOnly bool // the role of partitions that were never switched
+	// Logger and ScriptHost serve the scripts in a namespace's unused databases.
+	Logger     *slog.Logger
+	ScriptHost func(namespace string) partition.ScriptHost
 	// Creating admits one creation at a time. Unlike a mutex, it lets a caller give up at its deadline.
 	Creating *semaphore.Weighted
 }

@@ -28,7 +28,7 @@ type unused struct {
 // NewUnused returns a resp.Unused with no memory of earlier questions.
 func (d *Catalog) NewUnused() resp.Unused {
 	u := &unused{catalog: d}
-	u.empty.Limits = d.Limits
+	u.empty.Limits, u.empty.Logger = d.Limits, d.Logger
 	return u
 }
 
@@ -131,7 +131,8 @@ func (u *unused) Closed(ctx context.Context, home string) (bool, error) {
 func (u *unused) Answer(ns *resp.Namespace, number int, req *command.Request) bool {
 	at := partition.EmptyPartition{
 		Namespace: ns.Name, Database: ns.Database, Number: uint32(number),
-		Cut: store.Partitioning{Hash: ns.Hash, Partitions: uint32(ns.Partitions)},
+		Cut:        store.Partitioning{Hash: ns.Hash, Partitions: uint32(ns.Partitions)},
+		ScriptHost: u.catalog.ScriptHost(database.Home(ns.Name, ns.Database)),
 	}
 	return u.empty.Answer(at, req, u.catalog.Clock.Now().UnixMilli())
 }
