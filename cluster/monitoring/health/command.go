@@ -22,11 +22,11 @@ func (c *LongCommand) conditions(partition string, node uint64) []Finding {
 		return nil
 	}
 	name, action := strings.ToUpper(c.Name), "Let it handle fewer elements at a time"
+	what := name
 	if c.Script != "" {
-		name += fmt.Sprintf(" of the script %q", c.Script)
+		what += fmt.Sprintf(" of the script %q", c.Script)
 		action = "End a running call with SCRIPT KILL, and a client's waiting ones with CLIENT KILL"
 	}
-	what := name
 	if c.Key != "" {
 		what += fmt.Sprintf(" on the key %q", c.Key)
 	}
