@@ -22,8 +22,9 @@ func authKeys(who *session, r *command.Reply, password []byte) {
 		r.Error(wrongPass)
 		return
 	}
-	if locked != nil && who.anonymous.Load() {
-		if who.join(""); who.surplus {
+	if who.opened = ""; locked != nil {
+		who.opened = locked.home()
+		if who.join(who.tenant.name); who.surplus { // an anonymous connection counts from here on
 			r.Error(tooManyClients)
 			return
 		}

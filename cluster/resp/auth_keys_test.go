@@ -99,3 +99,32 @@ func TestPasswordWithoutUserIsPrivate(t *testing.T) {
 		}
 	})
 }
+
+// A script chooses the code of its error, which may thus be data.
+func TestErrorCodesArePrivate(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newCluster(t, 1, nil, lockedNamespace("shop", "one"), lockedNamespace("billing", "two"), oneNamespace(1)).nodes[0]
+		shop, billing, open, sdk := n.dial(NamespacePort), n.dial(SharedPort), n.dial(SharedPort), n.dial(SharedPort)
+		shop.want("+OK\r\n", "AUTH", "one")
+		shop.do("HELLO", "9")
+		billing.want("+OK\r\n", "AUTH", "billing", "two")
+		open.want("+OK\r\n", "AUTH", "default", "any")
+		open.do("NOSUCH")
+		// This connection belongs to the open namespace, but its password opens billing's keys.
+		sdk.want("+OK\r\n", "AUTH", "two")
+		sdk.do("GET", "default:t:k")
+		sdk.do("GET", "shop:t:k")
+		for _, tc := range []struct {
+			who  *client
+			want string
+		}{{shop, "ERR NOPROTO"}, {billing, "ERR WRONGPASS"}, {open, "ERR"}, {n.dial(SharedPort), "ERR NOPROTO WRONGPASS"}} {
+			var got []string
+			for _, rest := range strings.Split(tc.who.do("INFO", "errorstats"), "errorstat_")[1:] {
+				got = append(got, rest[:strings.Index(rest, ":")])
+			}
+			if strings.Join(got, " ") != tc.want {
+				t.Errorf("got the codes %q, want %s", got, tc.want)
+			}
+		}
+	})
+}

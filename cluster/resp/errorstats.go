@@ -1,13 +1,12 @@
 package resp
 
 import (
-	"maps"
 	"strings"
 	"sync"
 )
 
-// maxErrorKinds bounds the number of error kinds with a counter of their own. Further kinds are
-// counted as errorsElse.
+// maxErrorKinds bounds the number of a tenant's error kinds with a counter of their own. Further
+// kinds are counted as errorsElse.
 const (
 	maxErrorKinds = 128
 	errorsElse    = "ERRORSTATS_OVERFLOW"
@@ -16,7 +15,6 @@ const (
 // errorStats counts error replies by their first word.
 type errorStats struct {
 	mu    sync.Mutex
-	total uint64
 	kinds map[string]uint64
 }
 
@@ -28,7 +26,6 @@ func (e *errorStats) add(reply []byte) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.total++
 	if e.kinds == nil {
 		e.kinds = make(map[string]uint64)
 	}
@@ -38,15 +35,16 @@ func (e *errorStats) add(reply []byte) {
 	e.kinds[kind]++
 }
 
-// counts returns copies.
-func (e *errorStats) counts() (total uint64, kinds map[string]uint64) {
+func (e *errorStats) addTo(sums map[string]uint64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.total, maps.Clone(e.kinds)
+	for kind, n := range e.kinds {
+		sums[kind] += n
+	}
 }
 
 func (e *errorStats) reset() {
 	e.mu.Lock()
-	e.total, e.kinds = 0, nil
+	e.kinds = nil
 	e.mu.Unlock()
 }

@@ -62,7 +62,11 @@ func TestErrorKindsAreBounded(t *testing.T) {
 		e.add(fmt.Appendf(nil, "-KIND%d and more\r\n", i))
 	}
 	e.add([]byte("-KIND0\r\n"))
-	total, kinds := e.counts()
+	kinds, total := map[string]uint64{}, uint64(0)
+	e.addTo(kinds)
+	for _, n := range kinds {
+		total += n
+	}
 	if total != 301 || kinds["KIND0"] != 2 || len(kinds) != maxErrorKinds+1 || kinds[errorsElse] != 300-maxErrorKinds {
 		t.Errorf("total %d, %d kinds, %v", total, len(kinds), kinds)
 	}

@@ -96,7 +96,7 @@ func infoFields(who *session, section string) []InfoField {
 	case "commandstats":
 		f = who.srv.infoCommands()
 	case "errorstats":
-		f = who.srv.infoErrors()
+		f = infoErrors(who)
 	case "latencystats":
 		f = who.srv.infoLatencies()
 	}
@@ -201,7 +201,6 @@ func human(n uint64) string {
 func (s *Server) infoStats() []InfoField {
 	st := s.Stats()
 	commands, in, out := s.rates.perSecond()
-	errors, _ := s.stats.errors.counts()
 	channels, patterns, shards := s.channels.Sizes()
 	kilobytes := func(perSecond float64) string { return strconv.FormatFloat(perSecond/1024, 'f', 2, 64) }
 	u := func(n uint64) string { return strconv.FormatUint(n, 10) }
@@ -212,7 +211,7 @@ func (s *Server) infoStats() []InfoField {
 		{"instantaneous_input_kbps", kilobytes(in)}, {"instantaneous_output_kbps", kilobytes(out)},
 		{"evicted_keys", "0"}, {"evicted_clients", "0"},
 		{"pubsub_channels", strconv.Itoa(channels)}, {"pubsub_patterns", strconv.Itoa(patterns)}, {"pubsubshard_channels", strconv.Itoa(shards)},
-		{"pubsub_messages_dropped", u(s.channels.Dropped())}, {"total_error_replies", u(errors)},
+		{"pubsub_messages_dropped", u(s.channels.Dropped())}, {"total_error_replies", u(s.stats.errors.Load())},
 		{"rejected_connections", u(st.Rejected)}, {"idle_closed_connections", u(st.IdleClosed)},
 		{"client_output_buffer_limit_disconnections", u(st.StuckClosed + st.Dropped)}, {"protocol_errors", u(st.ProtocolErrors)},
 		{"forwarded_requests", u(st.Forwarded)}, {"forwarded_requests_lost", u(st.ForwardLost)},

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"github.com/zankv/zankv/cluster/auth/access"
 )
 
 // infoCPU returns the CPU time of the process and its children in seconds.
@@ -44,8 +46,18 @@ func (s *Server) infoCommands() (f []InfoField) {
 	return byName(f)
 }
 
-func (s *Server) infoErrors() (f []InfoField) {
-	_, kinds := s.stats.errors.counts()
+// infoErrors counts the errors of the namespaces whose commands the client may see. A script chooses its error's
+// code, which may thus be data.
+func infoErrors(who *session) (f []InfoField) {
+	seesAll := who.mu.home == "" && who.socket != nil && who.caller().Has(access.AllNamespaces)
+	kinds := map[string]uint64{}
+	for _, t := range who.srv.tenants.all() {
+		ns, exists := who.srv.backend.Namespace(t.name)
+		private := t.name != "" && (!exists || ns.Password != "")
+		if seesAll || who.maySee(owner{t.name, private}) {
+			t.errors.addTo(kinds)
+		}
+	}
 	for kind, n := range kinds {
 		f = append(f, InfoField{"errorstat_" + kind, "count=" + strconv.FormatUint(n, 10)})
 	}

@@ -90,7 +90,12 @@ func (r *refusals) all() map[Limit]Refusal {
 // countError counts an error reply, which begins with the minus sign.
 func (s *session) countError(reply []byte) {
 	const longest = 512
-	s.srv.stats.errors.add(reply)
+	s.srv.stats.errors.Add(1)
+	of := s.tenant
+	if s.password != nil && s.opened != "" && s.opened != of.name { // its first keys may have named an open namespace
+		of = s.srv.tenants.of(s.opened)
+	}
+	of.errors.add(reply)
 	s.tenant.stats.failed.Add(1)
 	if l := limitOf(string(reply[1:min(len(reply), longest)])); l != "" {
 		s.tenant.refusals.add(l)

@@ -33,6 +33,7 @@ type session struct {
 	noLoop   uint64     // id, if the client tracks keys and doesn't want to hear of its own changes; else 0
 	prefix   string     // namespace of the last key that named one (shared port)
 	password []byte     // for keys that name their namespace (auth_keys.go); nil if the client gave none
+	opened   string     // a namespace with that password, or ""
 	// loginFailed records a wrong password in a namespace's ACL LOG.
 	loginFailed  func(ns *Namespace, user string)
 	changesUsers atomic.Bool // ACL SETUSER or ACL DELUSER is running

@@ -151,6 +151,9 @@ func limitParameters(l *command.Limits) map[string]string {
 
 func configResetStat(who *session, r *command.Reply, _ [][]byte) {
 	who.srv.stats.reset()
+	for _, t := range who.srv.tenants.all() {
+		t.errors.reset()
+	}
 	who.srv.channels.ResetDropped()
 	if who.srv.opt.ResetStats != nil {
 		who.srv.opt.ResetStats()

@@ -13,10 +13,9 @@ type stats struct {
 	blocked, subscribers                                     atomic.Int64
 	forwarded, forwardLost, served, confirmed                atomic.Uint64
 	forwardRan, forwardUnrun, forwardUndecided               atomic.Uint64
-	scanRestarts                                             atomic.Uint64
+	scanRestarts, errors                                     atomic.Uint64
 
-	specs  map[*command.Spec]*specStats // the map's keys never change
-	errors errorStats
+	specs map[*command.Spec]*specStats // the map's keys never change
 }
 
 // specStats holds the figures of one command.
@@ -71,14 +70,13 @@ func (s *stats) reset() {
 	for _, n := range [...]*atomic.Uint64{
 		&s.accepted, &s.rejected, &s.idle, &s.stuck, &s.dropped, &s.protocolErrors, &s.commands, &s.netIn, &s.netOut,
 		&s.forwarded, &s.forwardLost, &s.served, &s.confirmed, &s.forwardRan, &s.forwardUnrun, &s.forwardUndecided,
-		&s.scanRestarts,
+		&s.scanRestarts, &s.errors,
 	} {
 		n.Store(0)
 	}
 	for _, of := range s.specs {
 		of.reset()
 	}
-	s.errors.reset()
 }
 
 // Stats holds a server's gauges, and its counters since the start or the last CONFIG RESETSTAT.

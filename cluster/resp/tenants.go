@@ -2,6 +2,7 @@ package resp
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -16,6 +17,7 @@ type tenant struct {
 	conns    int // without the anonymous ones; tenants.mu guards it
 	open     int // with them, likewise
 	stats    specStats
+	errors   errorStats
 	refusals refusals
 	sent     sentScripts
 }
@@ -192,6 +194,13 @@ func (ts *tenants) leaveLocked(s *session) {
 		s.tenant.conns--
 		ts.mu.conns--
 	}
+}
+
+// all returns the tenants in any order.
+func (ts *tenants) all() []*tenant {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	return slices.Collect(maps.Values(ts.mu.byName))
 }
 
 // noteRefusal counts a refusal of another goroutine's connection.
