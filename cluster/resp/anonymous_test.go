@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -191,4 +192,40 @@ func setPassword(n *fakeNode, ns *Namespace, password string) {
 	synctest.Wait()
 	ns.Password = password
 	n.srv.NamespacesChanged()
+}
+
+// Unfinished commands of connections without a login leave memory for the other clients.
+func TestAnonymousConnectionsLeaveMemory(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newCluster(t, 1, func(o *Options) { o.MemoryBudget = 4 << 20 }, shopFor(1)).nodes[0]
+		word := strings.Repeat("x", maxUnauthBulk)
+		for _, size := range []int{60 << 10, 6 << 10} {
+			for _, c := range n.connect(t, "10.0.0.9", NamespacePort, "shop", 100) {
+				go io.Copy(io.Discard, c.nc)
+				io.WriteString(c.nc, encode("AUTH", word, word, word, word)[:size]) // fails if the node closes it
+			}
+		}
+		c := n.connect(t, "10.0.0.1", NamespacePort, "shop", 1)[0]
+		c.want("+OK\r\n", "AUTH", "secret")
+		go io.WriteString(c.nc, encode("SET", "k", strings.Repeat("v", 200<<10)))
+		if got := c.reply(); got != "+OK\r\n" {
+			t.Errorf("SET: %q", got)
+		}
+		if n.tenant("shop").Refusals[noLogin].Count == 0 {
+			t.Error("no finding shows the closed connections")
+		}
+	})
+}
+
+// The operator's token is a login, although it opens no namespace.
+func TestOperatorIsNeverDisplaced(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newCluster(t, 1, func(o *Options) { o.MaxClients, o.Guard = 2, tokenOnly{} }, shopFor(0)).nodes[0]
+		operator := n.connect(t, "10.0.0.1", NamespacePort, "shop", 1)[0]
+		operator.want("+OK\r\n", "AUTH", operatorUser, "token")
+		time.Sleep(time.Minute)
+		n.srv.NamespacesChanged()
+		n.connect(t, "10.0.0.9", NamespacePort, "shop", 3)
+		operator.want("+OK\r\n", "AUTH", "secret")
+	})
 }

@@ -202,6 +202,11 @@ func (in *input) charge(size int) bool {
 	if want == had {
 		return true
 	}
+	// The rest of the budget is for clients that have logged in. A login fits into the first buffer.
+	if who := in.backlog.session; want > had && who.strict && in.srv.pressed() {
+		who.tenant.refusals.add(noLogin)
+		return false
+	}
 	if !in.srv.budget.reserve(want - had) {
 		return false
 	}

@@ -41,7 +41,7 @@ type session struct {
 	tenant    *tenant     // nil if the session has no connection of its own; written under tenants.mu
 	surplus   bool        // the namespace that it has named has no room for it
 	anonymous atomic.Bool // see anonymous.go; written under tenants.mu
-	left      bool        // its tenant has forgotten it; tenants.mu guards it
+	settled   bool        // it has ended or is the operator's, and so never becomes anonymous; under tenants.mu
 	abandoned atomic.Bool // another client has killed or displaced it
 
 	// needsMaster says that this round had a command that is of no use in a standby; dismissMisled clears it.

@@ -107,7 +107,7 @@ func (ts *tenants) admit(s *session, name string) bool {
 	}
 	ts.leaveLocked(s)
 	s.anonymous.Store(false)
-	s.tenant = t
+	s.tenant, s.settled = t, s.hasToken
 	t.open++
 	t.conns++
 	ts.mu.conns++
@@ -119,7 +119,7 @@ func (ts *tenants) admit(s *session, name string) bool {
 func (ts *tenants) demote(s *session) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	if !s.left && !s.anonymous.Swap(true) {
+	if !s.settled && !s.anonymous.Swap(true) {
 		s.tenant.conns--
 		ts.mu.conns--
 		ts.mu.anonymous.add(s)
@@ -184,7 +184,7 @@ func (ts *tenants) leave(s *session) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	ts.leaveLocked(s)
-	s.left = true
+	s.settled = true
 }
 
 func (ts *tenants) leaveLocked(s *session) {

@@ -80,3 +80,20 @@ func TestNamespaceLimitsItsClients(t *testing.T) {
 		awaitFinding(c, health.ClientsRefused, "namespace neighbour at the limit namespace_clients")
 	})
 }
+
+// The finding lasts while connections without a login are closed, and ends a minute after the last one.
+func TestSilentConnectionsLeaveRoom(t *testing.T) {
+	small := func(_ *Node, o *datanode.Options) { o.MaxClients = 20 }
+	Run(t, Options{Nodes: 1, Node: small}, func(c *Cluster) {
+		addNeighbour(c, 0)
+		for range 30 {
+			connectedTo(c, c.Nodes[0], redisPort)
+		}
+		if got := leak(c, redisPort, 5, "AUTH", neighbour, "secret"); got != 5 {
+			c.T.Errorf("%d of 5 clients have logged in", got)
+		}
+		awaitFinding(c, health.ClientsRefused, "the shared port at the limit no_login")
+		c.Sleep(time.Minute)
+		c.Green()
+	})
+}
