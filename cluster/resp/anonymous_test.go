@@ -73,7 +73,8 @@ func TestNamespaceLimitCountsLogins(t *testing.T) {
 			t.Errorf("the fourth login: %q", got)
 		}
 		pool[0].want("$-1\r\n", "GET", "k")
-		if got := n.tenant("shop"); got.Clients != 3 || len(got.Refusals) != 1 || got.Refusals[namespaceClients].Count != 1 {
+		got := n.tenant("shop")
+		if got.Clients != 3 || len(got.Refusals) != 1 || got.Refusals[namespaceClients].Count != 1 {
 			t.Errorf("got %d clients and the refusals %v", got.Clients, got.Refusals)
 		}
 	})
@@ -93,7 +94,9 @@ func TestFullNodeClosesAnonymousConnections(t *testing.T) {
 			const most = 50
 			small := func(o *Options) { o.MaxClients, o.Guard = most, tokenOnly{} }
 			n := newCluster(t, 1, small, shopFor(0), oneNamespace(1)).nodes[0]
-			flood := func(count int) []*client { return n.connect(t, "10.0.0.9", flooded.kind, flooded.namespace, count) }
+			flood := func(count int) []*client {
+				return n.connect(t, "10.0.0.9", flooded.kind, flooded.namespace, count)
+			}
 			closed := func() uint64 { return n.tenant(flooded.namespace).Refusals[noLogin].Count }
 			pool := n.connect(t, "10.0.0.1", NamespacePort, "shop", 5)
 			time.Sleep(time.Hour)

@@ -103,7 +103,8 @@ func TestPasswordWithoutUserIsPrivate(t *testing.T) {
 // A script chooses the code of its error, which may thus be data.
 func TestErrorCodesArePrivate(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
-		n := newCluster(t, 1, nil, lockedNamespace("shop", "one"), lockedNamespace("billing", "two"), oneNamespace(1)).nodes[0]
+		cl := newCluster(t, 1, nil, lockedNamespace("shop", "one"), lockedNamespace("billing", "two"), oneNamespace(1))
+		n := cl.nodes[0]
 		shop, billing, open, sdk := n.dial(NamespacePort), n.dial(SharedPort), n.dial(SharedPort), n.dial(SharedPort)
 		shop.want("+OK\r\n", "AUTH", "one")
 		shop.do("HELLO", "9")
@@ -117,7 +118,10 @@ func TestErrorCodesArePrivate(t *testing.T) {
 		for _, tc := range []struct {
 			who  *client
 			want string
-		}{{shop, "ERR NOPROTO"}, {billing, "ERR WRONGPASS"}, {open, "ERR"}, {n.dial(SharedPort), "ERR NOPROTO WRONGPASS"}} {
+		}{
+			{shop, "ERR NOPROTO"}, {billing, "ERR WRONGPASS"}, {open, "ERR"},
+			{n.dial(SharedPort), "ERR NOPROTO WRONGPASS"},
+		} {
 			var got []string
 			for _, rest := range strings.Split(tc.who.do("INFO", "errorstats"), "errorstat_")[1:] {
 				got = append(got, rest[:strings.Index(rest, ":")])
