@@ -3,7 +3,6 @@ package iobudget
 import (
 	"cmp"
 	"context"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,21 +25,7 @@ const (
 	drainFor = 3 * interval
 	// A disk is slow if a small operation usually takes slowFrom.
 	slowFrom = 500 * time.Microsecond
-	// Flushes and compactions may always write leastUpkeep bytes a second. That rises without bound with their debt.
-	leastUpkeep = 32 << 20
-	// Unlimited is a throughput that no disk reaches.
-	Unlimited = 1 << 36
 )
-
-// Upkeep is the flushes and compactions of all stores.
-type Upkeep interface {
-	// Written returns the bytes that they have written so far.
-	Written() uint64
-	// Debt says how far they are behind, from 0 to 1. At 1, a store begins to stall its writes.
-	Debt() float64
-	// Limit bounds the bytes that they write in a second.
-	Limit(bytesPerSecond uint64)
-}
 
 // Budget is the budget of one process.
 type Budget struct {
@@ -57,8 +42,7 @@ type Budget struct {
 
 	// Run owns the rest.
 	queuedAt, tightAt time.Time
-	upkeepWritten     uint64
-	upkeepRate        float64
+	upkeep            upkeepRate
 }
 
 // traffic counts what an interval has given the disk.
@@ -68,7 +52,7 @@ type traffic struct{ operations, logBytes float64 }
 // way. With a larger window, reads would wait in the engine, where none overtakes.
 func New(mostReads int) *Budget {
 	return &Budget{
-		window: window{size: firstWindow, most: max(mostReads, leastWindow)}, upkeepRate: Unlimited,
+		window:  window{size: firstWindow, most: max(mostReads, leastWindow)},
 		writers: writers{room: semaphore.NewWeighted(heavyRoom)},
 	}
 }
@@ -148,7 +132,8 @@ func (b *Budget) NoteSync(bytes int64, took time.Duration) {
 
 // Run adapts the limits until ctx ends.
 func (b *Budget) Run(ctx context.Context, upkeep Upkeep) {
-	defer upkeep.Limit(Unlimited)
+	b.upkeep.set(upkeep, leastUpkeep)
+	defer upkeep.Limit(upkeep.Most())
 	for last := time.Now(); wait.For(ctx, interval) == nil; {
 		now := time.Now()
 		b.adapt(now, now.Sub(last).Seconds(), upkeep)
@@ -182,28 +167,12 @@ func (b *Budget) adapt(now time.Time, seconds float64, upkeep Upkeep) {
 		factor = min(2/(1+load), 1.5)
 	}
 	bound := b.window.resize(factor)
-	total := upkeep.Written()
-	written := float64(total - b.upkeepWritten)
-	b.upkeepWritten = total
-	b.limitUpkeep(upkeep, written/seconds, load, debt)
+	written := b.upkeep.measure(upkeep, seconds)
+	b.upkeep.adjust(upkeep, written, tight, load, debt)
 	b.writers.adjust(seen.logBytes/seconds, debt)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	held := tight && bound || b.writers.price.Load() > 0
-	b.mu.strain.add(held, seen.operations/seconds, (seen.logBytes+written)/seconds)
+	b.mu.strain.add(held, seen.operations/seconds, seen.logBytes/seconds+written)
 	b.writers.diskBytes.Store(int64(b.mu.strain.mean.Bytes))
-}
-
-// limitUpkeep cuts the throughput of flushes and compactions if the queue is twice as long as tolerated. So they give
-// way only after the window has.
-func (b *Budget) limitUpkeep(upkeep Upkeep, bytesPerSecond, load, debt float64) {
-	rate := b.upkeepRate * 1.02
-	if b.Tight() && load > 2 && bytesPerSecond > 0 {
-		rate = 0.9 * min(b.upkeepRate, bytesPerSecond)
-	}
-	rate = min(max(rate, leastUpkeep/math.Pow(1-debt, 2)), Unlimited)
-	if rate != b.upkeepRate {
-		b.upkeepRate = rate
-		upkeep.Limit(uint64(rate))
-	}
 }

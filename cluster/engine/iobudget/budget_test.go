@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
@@ -23,18 +24,15 @@ type world struct {
 	busy           time.Duration
 	waits          []time.Duration // of the light client
 	written, limit uint64
+	most           uint64  // the operator's bound of limit
+	tokens         float64 // bytes that the limiter has issued, and that no thread has taken yet
 	owed           float64 // bytes that compactions have yet to write
 }
 
 const stallAt = 2 << 30
 
 func run(t *testing.T, scene func(w *world)) {
-	testkit.Bubble(t, func(t *testing.T) {
-		ctx, cancel := context.WithCancel(t.Context())
-		w := &world{Budget: New(128), t: t, ctx: ctx, speed: 1, limit: Unlimited}
-		defer w.running.Wait()
-		defer cancel()
-		w.running.Go(func() { w.Run(ctx, w) })
+	runEmpty(t, func(w *world) {
 		w.repeat(4, func() {
 			began := time.Now()
 			w.write(100)
@@ -42,6 +40,19 @@ func run(t *testing.T, scene func(w *world)) {
 			time.Sleep(20 * time.Millisecond)
 		})
 		time.Sleep(time.Second)
+		scene(w)
+	})
+}
+
+// runEmpty runs a scene without the light client.
+func runEmpty(t *testing.T, scene func(w *world)) {
+	testkit.Bubble(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		w := &world{Budget: New(128), t: t, ctx: ctx, speed: 1, limit: Unlimited, most: Unlimited}
+		defer w.running.Wait()
+		defer cancel()
+		w.running.Go(func() { w.Run(ctx, w) })
+		synctest.Wait()
 		scene(w)
 	})
 }
@@ -54,6 +65,7 @@ func (w *world) locked(do func()) {
 
 func (w *world) Written() (n uint64) { w.locked(func() { n = w.written }); return n }
 func (w *world) Debt() (d float64)   { w.locked(func() { d = min(max(w.owed, 0)/stallAt, 1) }); return d }
+func (w *world) Most() (n uint64)    { w.locked(func() { n = w.most }); return n }
 func (w *world) Limit(n uint64)      { w.locked(func() { w.limit = n }) }
 
 func (w *world) repeat(goroutines int, do func()) {
@@ -89,16 +101,23 @@ func (w *world) read() {
 }
 
 func (w *world) compact(threads int) {
-	w.repeat(threads, func() {
-		var pause time.Duration // the threads share one limiter
-		w.locked(func() {
-			pause = max(time.Until(w.granted), 0)
-			w.granted = time.Now().Add(pause + StepBytes*time.Second/time.Duration(w.limit))
-		})
-		time.Sleep(pause)
-		w.use(StepBytes)
-		w.locked(func() { w.written, w.owed = w.written+StepBytes, max(w.owed-StepBytes, 0) })
+	w.repeat(threads, w.compactStep)
+}
+
+// compactStep passes a limiter like RocksDB's. That issues the tokens for 10 ms at once, and never takes them back.
+func (w *world) compactStep() {
+	const refill = 10 * time.Millisecond
+	var pause time.Duration
+	w.locked(func() {
+		for w.tokens < StepBytes {
+			w.granted = time.Now().Add(max(time.Until(w.granted.Add(refill)), 0))
+			w.tokens += float64(w.limit) * refill.Seconds()
+		}
+		w.tokens, pause = w.tokens-StepBytes, time.Until(w.granted)
 	})
+	time.Sleep(pause)
+	w.use(StepBytes)
+	w.locked(func() { w.written, w.owed = w.written+StepBytes, max(w.owed-StepBytes, 0) })
 }
 
 // want lets the budget settle, and then checks the light client's p99 and the share of the time that the disk works.
@@ -165,6 +184,50 @@ func TestManyCompactionsGiveWay(t *testing.T) {
 	})
 }
 
+// The limiter must not hold tokens from a quiet time, or from a moment of full debt.
+func TestCompactionsGiveWayAtOnce(t *testing.T) {
+	for name, before := range map[string]func(w *world){
+		"at the start":       func(*world) {},
+		"after a quiet time": func(*world) { time.Sleep(time.Minute) },
+		"after a stall": func(w *world) {
+			w.repeat(32, w.read)
+			w.locked(func() { w.owed = 2 * stallAt })
+			time.Sleep(time.Second)
+			for range 50 {
+				w.compactStep()
+			}
+			w.locked(func() { w.owed = 0 })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, func(w *world) {
+				before(w)
+				w.compact(16)
+				time.Sleep(time.Second)
+				w.locked(func() { w.waits = nil })
+				time.Sleep(2 * time.Second)
+				w.locked(func() {
+					slices.Sort(w.waits)
+					if median := w.waits[len(w.waits)/2]; median > 15*time.Millisecond {
+						t.Errorf("a light write takes %v; the limiter has %.0f tokens", median, w.tokens)
+					}
+				})
+			})
+		})
+	}
+}
+
+func TestFastDiskFlushesAtFullSpeed(t *testing.T) {
+	run(t, func(w *world) {
+		w.locked(func() { w.speed = 40 })
+		w.compact(4) // each step takes about 1.05 ms
+		time.Sleep(5 * time.Second)
+		if got, unlimited := float64(w.Written()), 4*StepBytes*5/1.05e-3; got < 0.97*unlimited {
+			t.Errorf("compactions wrote %.0f bytes, want about %.0f", got, unlimited)
+		}
+	})
+}
+
 func TestFastDiskLimitsNothing(t *testing.T) {
 	run(t, func(w *world) {
 		w.locked(func() { w.speed, w.owed = 40, 100*stallAt })
@@ -172,9 +235,12 @@ func TestFastDiskLimitsNothing(t *testing.T) {
 		w.compact(4)
 		w.use(400 << 20) // a hiccup
 		time.Sleep(time.Second)
+		before := w.Written()
+		time.Sleep(time.Second)
+		used := w.Written() - before
 		w.locked(func() {
-			if w.limit != Unlimited || w.Tight() || w.ForStep(Sweep) != (Turn{}) {
-				t.Errorf("compactions may write %d bytes a second; tight: %t", w.limit, w.Tight())
+			if w.limit < 3*used || w.Tight() || w.ForStep(Sweep) != (Turn{}) {
+				t.Errorf("compactions write %d bytes a second, and may write %d; tight: %t", used, w.limit, w.Tight())
 			}
 		})
 		w.window.mu.Lock()

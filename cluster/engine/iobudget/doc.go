@@ -5,7 +5,7 @@
 // small syncs and reads with their usual one, and sets three things:
 //
 //   - the window: how much may be at the disk at once (window.go);
-//   - the throughput of flushes and compactions, whose threads can't wait for the window;
+//   - the throughput of flushes and compactions, whose threads can't wait for the window (upkeep.go);
 //   - a pause for writers in proportion to their bytes, when compactions fall behind (writers.go).
 //
 // Invariants:
@@ -13,6 +13,7 @@
 //  1. The log's appends never wait for the budget.
 //  2. Each class may always have some work at the disk, so none starves, and none waits for another that hangs.
 //  3. While the disk has no queue, all limits grow until they bind nobody.
+//  4. Flushes and compactions never get more than the operator allows.
 //
 // Concurrency: any goroutine may call any method. A nil Budget limits nothing.
 package iobudget

@@ -42,8 +42,10 @@ func (s *Shared) limit(opts *grocksdb.Options) {
 
 func (u *upkeep) Written() uint64 { return uint64(C.zankv_limiter_passed(u.nativeLimiter())) }
 
+func (u *upkeep) Most() uint64 { return u.options.mostWritten() }
+
 func (u *upkeep) Limit(bytesPerSecond uint64) {
-	C.zankv_limiter_set(u.nativeLimiter(), C.int64_t(min(bytesPerSecond, u.options.mostWritten())))
+	C.zankv_limiter_set(u.nativeLimiter(), C.int64_t(bytesPerSecond))
 }
 
 func (o *SharedOptions) mostWritten() uint64 {
