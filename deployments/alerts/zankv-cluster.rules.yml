@@ -425,7 +425,7 @@ groups:
           severity: warning
         annotations:
           summary: "The disk of node {{ $labels.node }} is at a limit, so its heaviest clients are slowed down"
-          action: "GET /health says whether operations or bytes are the limit. Raise that limit of the disk, or add nodes."
+          action: "GET /health names the limit: the disk's operations or bytes, or a setting. Raise it, or add nodes."
 
       - alert: ZanKVClientMemory
         expr: max by (node) (zankv_health_finding{code="client-memory"}) > 0

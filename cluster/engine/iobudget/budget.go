@@ -36,6 +36,7 @@ type Budget struct {
 	mu struct {
 		sync.Mutex
 		syncs, reads queueMeter
+		backlog      backlogMeter
 		now          traffic // of this interval
 		strain       strainMeter
 	}
@@ -125,6 +126,7 @@ func (b *Budget) NoteSync(bytes int64, took time.Duration) {
 	defer b.mu.Unlock()
 	now := &b.mu.now
 	now.operations, now.logBytes = now.operations+1, now.logBytes+float64(bytes)
+	b.mu.backlog.add(time.Now(), bytes <= smallSync, took, b.mu.syncs.usual())
 	if bytes <= smallSync {
 		b.mu.syncs.add(took)
 	}
@@ -146,11 +148,11 @@ func (b *Budget) adapt(now time.Time, seconds float64, upkeep Upkeep) {
 	b.mu.Lock()
 	syncLoad, syncsKnown := b.mu.syncs.take(now)
 	readLoad, readsKnown := b.mu.reads.take(now)
-	load, seen := max(syncLoad, readLoad), b.mu.now
+	load, seen, backlog := max(syncLoad, readLoad), b.mu.now, b.mu.backlog.exists(now)
 	b.mu.now = traffic{}
 	b.slow.Store(cmp.Or(b.mu.reads.usual(), b.mu.syncs.usual()) >= slowFrom)
 	b.mu.Unlock()
-	if load > 1 || b.writers.price.Load() > 0 {
+	if load > 1 || backlog || b.writers.pausing() {
 		if now.Sub(b.queuedAt) < againWithin {
 			b.tightAt = now
 		}
@@ -166,13 +168,15 @@ func (b *Budget) adapt(now time.Time, seconds float64, upkeep Upkeep) {
 	} else if syncsKnown || readsKnown {
 		factor = min(2/(1+load), 1.5)
 	}
-	bound := b.window.resize(factor)
+	waited := b.window.resize(factor)
 	written := b.upkeep.measure(upkeep, seconds)
 	b.upkeep.adjust(upkeep, written, tight, load, debt)
 	b.writers.adjust(seen.logBytes/seconds, debt)
+	bounded := b.writers.pausing() && b.upkeep.atBound(upkeep)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	held := tight && bound || b.writers.price.Load() > 0
-	b.mu.strain.add(held, seen.operations/seconds, seen.logBytes/seconds+written)
+	// Clients wait in four places: for the window, for their turn, in their pause, and for the log itself.
+	held := tight && waited || b.writers.queued.Load() > 0 || b.writers.pausing() || backlog
+	b.mu.strain.add(held, bounded, seen.operations/seconds, seen.logBytes/seconds+written)
 	b.writers.diskBytes.Store(int64(b.mu.strain.mean.Bytes))
 }

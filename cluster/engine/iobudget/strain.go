@@ -6,26 +6,42 @@ type Strain struct {
 	// Operations counts the clients' reads and the log's syncs in a second. Bytes counts what the log, flushes and
 	// compactions write in a second.
 	Operations, Bytes float64
+	// ByBound means that writers pause for flushes and compactions that run at the operator's bound.
+	ByBound bool
 }
 
 // ByOperations reports whether the operations take more of the disk's time than the bytes. Compactions read about as
 // much as is written, and more where they compress it.
 func (s Strain) ByOperations() bool { return s.Operations > 2.5*s.Bytes/StepBytes*stepCost }
 
-// strainIntervals is the number of intervals that a Strain covers.
-const strainIntervals = 200
+const (
+	// strainIntervals is the number of intervals that a Strain covers.
+	strainIntervals = 200
+	// A strain begins when clients have waited in strainFrom of the intervals, and lasts down to strainUntil. With one
+	// threshold, a load that wavers would restart the alert's clock again and again.
+	strainFrom, strainUntil = 0.6, 0.3
+)
 
 type strainMeter struct {
 	mean Strain
-	held float64 // the share of the intervals in which clients have waited
+	// The shares of the intervals in which clients have waited, and in which they did so for the operator's bound.
+	held, bounded float64
+	shown         bool
 }
 
-func (m *strainMeter) add(held bool, operations, bytes float64) {
+func (m *strainMeter) add(held, bounded bool, operations, bytes float64) {
 	m.mean.Operations += (operations - m.mean.Operations) / strainIntervals
 	m.mean.Bytes += (bytes - m.mean.Bytes) / strainIntervals
-	if m.held -= m.held / strainIntervals; held {
-		m.held += 1.0 / strainIntervals
+	m.held, m.bounded = nextShare(m.held, held), nextShare(m.bounded, bounded)
+	m.mean.ByBound = m.bounded > m.held/2
+	m.shown = m.held >= strainFrom || m.shown && m.held >= strainUntil
+}
+
+func nextShare(share float64, counts bool) float64 {
+	if share -= share / strainIntervals; counts {
+		share += 1.0 / strainIntervals
 	}
+	return share
 }
 
 // Strain says whether the disk is the limit, and how.
@@ -35,7 +51,7 @@ func (b *Budget) Strain() Strain {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.mu.strain.held < 0.6 {
+	if !b.mu.strain.shown {
 		return Strain{}
 	}
 	return b.mu.strain.mean

@@ -25,15 +25,17 @@ type Upkeep interface {
 
 // upkeepRate sets the throughput of flushes and compactions.
 type upkeepRate struct {
-	total       uint64  // Written, at the end of the last interval
-	limit, peak float64 // bytes a second
+	total             uint64  // Written, at the end of the last interval
+	limit, peak, mean float64 // bytes a second
 }
 
 // measure returns the bytes a second of the interval that has ended.
 func (r *upkeepRate) measure(upkeep Upkeep, seconds float64) float64 {
 	before := r.total
 	r.total = upkeep.Written()
-	return float64(r.total-before) / seconds
+	bytesPerSecond := float64(r.total-before) / seconds
+	r.mean += (bytesPerSecond - r.mean) / recentIntervals
+	return bytesPerSecond
 }
 
 // adjust cuts the throughput if the queue is twice as long as tolerated. So flushes and compactions give way only after
@@ -51,6 +53,9 @@ func (r *upkeepRate) adjust(upkeep Upkeep, bytesPerSecond float64, tight bool, l
 	r.peak = max(bytesPerSecond, r.peak*peakFades)
 	r.set(upkeep, min(limit, max(headroom*r.peak, leastUpkeep)))
 }
+
+// atBound reports whether flushes and compactions use nearly all that the operator allows.
+func (r *upkeepRate) atBound(upkeep Upkeep) bool { return r.mean > 0.8*float64(upkeep.Most()) }
 
 func (r *upkeepRate) set(upkeep Upkeep, limit float64) {
 	if limit = min(limit, float64(upkeep.Most())); limit != r.limit {

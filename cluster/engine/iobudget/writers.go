@@ -32,6 +32,7 @@ const (
 // connection to the same throughput, so light writers don't notice it.
 type writers struct {
 	room      *semaphore.Weighted
+	queued    atomic.Int64 // writers that wait for room
 	price     atomic.Int64 // a time.Duration for each MiB
 	diskBytes atomic.Int64 // that the disk writes in a second
 	// These are bytes a second. Run owns them.
@@ -52,10 +53,8 @@ func (b *Budget) AdmitWrites(bytes int, start func(end func())) {
 
 // takeRoom waits for at most mostPause. After that, the partitions' own bounds decide whether the writes are refused.
 func (w *writers) takeRoom(bytes int) (end func()) {
-	ctx, cancel := context.WithTimeout(context.Background(), mostPause)
-	defer cancel()
 	n := min(int64(bytes), heavyRoom/2) * heavyDisk / max(w.diskBytes.Load(), heavyDisk)
-	if bytes < heavyBytes || w.room.Acquire(ctx, n) != nil {
+	if bytes < heavyBytes || !w.awaitRoom(n) {
 		return func() {}
 	}
 	overdue := time.AfterFunc(heavyFor, func() { w.room.Release(n) })
@@ -65,6 +64,20 @@ func (w *writers) takeRoom(bytes int) (end func()) {
 		}
 	}
 }
+
+func (w *writers) awaitRoom(n int64) bool {
+	if w.room.TryAcquire(n) {
+		return true
+	}
+	w.queued.Add(1)
+	defer w.queued.Add(-1)
+	ctx, cancel := context.WithTimeout(context.Background(), mostPause)
+	defer cancel()
+	return w.room.Acquire(ctx, n) == nil
+}
+
+// pausing reports whether writers pause because compactions are behind.
+func (w *writers) pausing() bool { return w.price.Load() > 0 }
 
 // adjust sets the price after an interval.
 //

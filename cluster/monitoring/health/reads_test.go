@@ -20,8 +20,12 @@ func TestWaitingReadsAreReported(t *testing.T) {
 }
 
 func TestDiskSaturated(t *testing.T) {
-	for limit, byOperations := range map[string]bool{"limit of operations": true, "limit of bytes": false} {
-		r := new(Watch).Judge(&Picture{Node: 1, Now: time.Now(), Saturation: Saturation{3000, 1 << 20, byOperations}})
+	for limit, s := range map[string]Saturation{
+		"limit of operations":                      {Operations: 3000, ByOperations: true},
+		"limit of bytes":                           {Bytes: 1 << 20},
+		"limit of rocksdb_opts.rate_bytes_per_sec": {Operations: 3000, ByOperations: true, ByBound: true},
+	} {
+		r := new(Watch).Judge(&Picture{Node: 1, Now: time.Now(), Saturation: s})
 		if !r.Ready || len(r.Findings) != 1 || r.Findings[0].Code != DiskSaturated ||
 			!strings.Contains(r.Findings[0].Reason, limit) {
 			t.Errorf("want the %s: %+v", limit, r)

@@ -246,7 +246,9 @@ func (m *Health) Look(ctx context.Context) *health.Picture {
 	reads := m.o.EngineReads()
 	p.ReadsWaiting, p.ReadLatency = reads.Waiting, reads.Latency
 	s := m.o.Disk.Strain()
-	p.Saturation = health.Saturation{Operations: s.Operations, Bytes: s.Bytes, ByOperations: s.ByOperations()}
+	p.Saturation = health.Saturation{
+		Operations: s.Operations, Bytes: s.Bytes, ByOperations: s.ByOperations(), ByBound: s.ByBound,
+	}
 	p.Opening = m.o.Table.Opening()
 	patience := healthWait / 2
 	if p.Pace.Hung == "" { // the loop answers between two writes, so a slow disk is no stall
