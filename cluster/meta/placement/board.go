@@ -49,6 +49,7 @@ type space struct {
 	*class
 	parts             []part
 	replicas, leaders tally
+	inLeaderDC        map[int]bool // by node
 }
 
 // part is a partition.
@@ -119,7 +120,7 @@ func (b *board) node(id meta.NodeID) int {
 
 func (b *board) addSpaces() {
 	for _, ns := range slices.SortedFunc(slices.Values(b.Namespaces), func(a, b Namespace) int { return cmp.Compare(a.Name, b.Name) }) {
-		b.spaces = append(b.spaces, space{Namespace: ns})
+		b.spaces = append(b.spaces, space{Namespace: ns, inLeaderDC: nodesIn(b.nodes, ns.LeaderDCs)})
 	}
 }
 

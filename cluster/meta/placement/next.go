@@ -194,7 +194,7 @@ func (b *board) lacksReplica(p *part) bool {
 // target returns the best node for a new replica, which replaces the one on from if that isn't
 // none. It returns none if no node can take it.
 func (b *board) target(p *part, from int) int {
-	best, least, lacks := none, [6]int{}, b.lacksLeaderDC(p, from)
+	best, least, lacks := none, [6]int{}, p.lacksLeaderDC(from)
 	for n := range b.nodes {
 		if !b.takes(p, n) {
 			continue
@@ -204,7 +204,7 @@ func (b *board) target(p *part, from int) int {
 			b.crowd(p.space.class, p.voters, from, n),
 			bit(from == none || b.nodes[from].ReplaceBy != b.nodes[n].ID || gain > 0),
 			bit(!slices.Contains(p.joining, n)), // it may have a part of the data
-			bit(lacks && !b.inLeaderDC(p, n)),
+			bit(lacks && !p.space.inLeaderDC[n]),
 			gain,
 			b.nodes[n].copies,
 		}
@@ -223,7 +223,7 @@ func (b *board) dispensable(p *part) int {
 			continue
 		}
 		score := [...]int{
-			bit(b.sound(p, n)), -b.crowd(p.space.class, p.voters, none, n), bit(b.lastInLeaderDC(p, n)),
+			bit(b.sound(p, n)), -b.crowd(p.space.class, p.voters, none, n), bit(p.lastInLeaderDC(n)),
 			b.replicas.lose(p.space, n), bit(i == 0),
 		}
 		if best == none || slices.Compare(score[:], least[:]) < 0 {
