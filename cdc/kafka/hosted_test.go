@@ -127,7 +127,7 @@ func readChanges(t *testing.T, r *Reader, from, to uint64) {
 
 // A broker loses its controller and goes on answering as the leader. It is the only one in the clients' URI.
 //
-//zankv:test system norace
+//zankv:test system
 func TestCutOffBroker(t *testing.T) {
 	one := startBroker(t, "", patientController)
 	open(t, newSink(t, one, "early", ""), 1) // puts the only replica of the coordinator's topic here
@@ -183,7 +183,7 @@ func TestCutOffBroker(t *testing.T) {
 
 // A replica that lacks acknowledged records becomes the leader, and gives their offsets to others.
 //
-//zankv:test system norace
+//zankv:test system
 func TestUncleanElection(t *testing.T) {
 	one := startBroker(t, "", patientController)
 	two, _ := join(t, one, 2)
@@ -213,7 +213,7 @@ func TestUncleanElection(t *testing.T) {
 
 // All brokers get new addresses, and another cluster gets the old ones. Only the URI's name leads to ours.
 //
-//zankv:test system norace
+//zankv:test system
 func TestBrokersReplaced(t *testing.T) {
 	b, stranger, topic := startBroker(t, "", ""), shared(t), topicOf(t)
 	var leadsTo atomic.Pointer[map[string]string]
@@ -238,7 +238,7 @@ func TestBrokersReplaced(t *testing.T) {
 
 // Sessions end while a reader polls and a writer pauses. Neither repeats a request.
 //
-//zankv:test system norace
+//zankv:test system
 func TestReauthentication(t *testing.T) {
 	const login = "sasl=plain&password-env=SESSION_PASSWORD&user=syncer"
 	t.Setenv("SESSION_PASSWORD", "secret")

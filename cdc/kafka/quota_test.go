@@ -32,7 +32,7 @@ func (c countedConn) Read(b []byte) (int, error) {
 
 // The broker's window is 2 s, so it serves 600 kB at a time. Each kind of reader has to read 1.6 MB.
 //
-//zankv:test system norace
+//zankv:test system
 func TestReadQuota(t *testing.T) {
 	const records, size, rate = 8, 200_000, 300_000
 	b := startBroker(t, "", "quota.window.num=3\n")

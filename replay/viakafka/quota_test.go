@@ -15,7 +15,7 @@ import (
 
 // The broker serves 600 kB in its window of 2 s, which is less than a consumer's usual fetch.
 //
-//zankv:test system norace
+//zankv:test system
 func TestLinkUnderReadQuota(t *testing.T) {
 	t.Parallel()
 	testkit.NeedsProcess(t)
