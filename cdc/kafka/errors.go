@@ -51,10 +51,11 @@ const (
 	actionSlow    = "check the brokers' load, disks and request queues, the network, and whether they were stopped"
 	actionStorage = "free or repair the brokers' disks, and bring replicas back until min.insync.replicas are in sync"
 	actionGrant   = "grant the missing rights with kafka-acls.sh --add"
-	actionRights  = actionGrant + ": Describe, DescribeConfigs, Read and Write for the topic, and Create if it is missing"
-	actionLogin   = "check that tls, cert, key, sasl, user and the password or token fit the brokers' listener"
-	actionTopic   = "check the topic with kafka-topics.sh --describe; recreate it, or name another one in the URI"
-	actionFenced  = "nothing, if the changefeed was taken over by another node; otherwise check that no other " +
+	actionRights  = actionGrant + ": Describe, DescribeConfigs, Read and Write for the topic, " +
+		"and Create if it is missing"
+	actionLogin  = "check that tls, cert, key, sasl, user and the password or token fit the brokers' listener"
+	actionTopic  = "check the topic with kafka-topics.sh --describe; recreate it, or name another one in the URI"
+	actionFenced = "nothing, if the changefeed was taken over by another node; otherwise check that no other " +
 		"process uses the same cluster id and changefeed id"
 	actionReopen = "nothing: the stream is opened again, which finds out what the broker has"
 	actionLarge  = "raise the topic's max.message.bytes; otherwise smaller pieces are tried"

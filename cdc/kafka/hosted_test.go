@@ -65,7 +65,8 @@ func join(t *testing.T, first *broker, id int) (*broker, *line) {
 	b, err := newBroker(dir, "", "", "--heap", "256m")
 	succeeds(t, err)
 	succeeds(t, os.WriteFile(b.option("--properties"), fmt.Appendf(nil,
-		"process.roles=broker\nnode.id=%d\ncontroller.quorum.voters=1@%s\nlisteners=CLIENT://%s,INTERNAL://127.0.0.1:%s\n",
+		"process.roles=broker\nnode.id=%d\ncontroller.quorum.voters=1@%s\n"+
+			"listeners=CLIENT://%s,INTERNAL://127.0.0.1:%s\n",
 		id, toController.addr, b.addr, b.option("--internal-port")), 0o600))
 	formatted, err := os.ReadFile(filepath.Join(first.option("--dir"), "log", "meta.properties"))
 	succeeds(t, err)
@@ -231,7 +232,9 @@ func TestBrokersReplaced(t *testing.T) {
 	old := b.addr
 	b.moveTo(ports[0])
 	succeeds(t, b.start())
-	leadsTo.Store(&map[string]string{"bootstrap:1": b.addr, b.addr: b.addr, old: stranger.addr, stranger.addr: stranger.addr})
+	leadsTo.Store(&map[string]string{
+		"bootstrap:1": b.addr, b.addr: b.addr, old: stranger.addr, stranger.addr: stranger.addr,
+	})
 	appendTo(t, stream, changes(4, 7)...)
 	same(t, contents(t, b, topic, ""), changes(1, 7))
 }

@@ -114,7 +114,8 @@ func TestLastingReadQuota(t *testing.T) {
 		}()
 		time.Sleep(10 * time.Minute)
 		synctest.Wait()
-		if e := s.meter.Trying.Load(); e == nil || !strings.Contains(e.Action, "consumer_byte_rate") || sc.fetches != 31 {
+		if e := s.meter.Trying.Load(); e == nil || !strings.Contains(e.Action, "consumer_byte_rate") ||
+			sc.fetches != 31 {
 			t.Errorf("after %d fetches, the meter shows %v", sc.fetches, e)
 		}
 		if (&RawClient{config: s.sink.config, cluster: s.sink.cluster}).Throttled() == nil {

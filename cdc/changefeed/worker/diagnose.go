@@ -210,7 +210,8 @@ func slow(s *Signs) *changefeed.Trouble {
 		return &changefeed.Trouble{
 			Stage: changefeed.StageQuota, Code: changefeed.CodeBrokerThrottled,
 			Reason: fmt.Sprintf("the broker throttles it, %s of the time", percent(f.Throttled)),
-			Action: "raise the broker's quota of this client (producer_byte_rate, consumer_byte_rate, request_percentage)",
+			Action: "raise the broker's quota of this client " +
+				"(producer_byte_rate, consumer_byte_rate, request_percentage)",
 		}
 	case s.Outage != nil && share == f.WaitSource:
 		return afterOutage(s)
