@@ -235,7 +235,11 @@ func (f *flight) measure(d departure, resp *replaypb.ApplyResponse, previous tim
 	w.sink.content.Add(h.PlainSize)
 	w.meter.Bytes.Add(h.Size)
 	w.meter.SinkCalls.Add(1)
-	w.meter.SinkNanos.Add(int64(min(took, time.Since(previous))))
+	// Until the previous answer the request may have waited for the target, and not for the line.
+	alone := min(took, time.Since(previous))
+	w.meter.SinkNanos.Add(int64(alone))
+	w.sink.line.observeCall(took - time.Duration(resp.HeldNs))
+	w.sink.line.observeWait(h.PlainSize, alone-time.Duration(resp.HeldNs), time.Now())
 	w.meter.TargetNanos.Add(resp.ApplyingNs)
 	if h.Size <= shortRequest {
 		w.meter.ToSink.Observe(took - time.Duration(resp.HeldNs))

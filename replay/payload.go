@@ -21,8 +21,9 @@ type payload struct {
 	body    []byte // the request's own buffer, unless the header says that it is compressed
 }
 
-// newPayload compresses a request, and waits until the bandwidth limits allow it. If it is a chunk, it follows the
-// key after and has the given part number. The caller must release the payload.
+// newPayload compresses a request if that pays, and waits until the bandwidth limits allow it. If it
+// is a chunk, it follows the key after and has the given part number. The caller must release the
+// payload.
 func newPayload(ctx context.Context, l *lane, p *request, after []byte, part uint32) (*payload, error) {
 	w, size := l.w, uint64(len(p.buf))
 	h := &replaypb.Header{
@@ -38,7 +39,7 @@ func newPayload(ctx context.Context, l *lane, p *request, after []byte, part uin
 		}}
 	}
 	out := &payload{w: w, request: p, header: h, body: p.buf}
-	if w.sink.config.Zstd && size > 0 {
+	if w.sink.config.Zstd && size > 0 && w.compressionPays() {
 		out.compress()
 	}
 	if err := w.throttle(ctx, len(out.body)); err != nil {

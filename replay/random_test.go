@@ -92,7 +92,7 @@ func TestAnythingHappens(t *testing.T) {
 				var work sync.WaitGroup
 				for n, s := range sources {
 					one := rand.New(rand.NewPCG(seed, uint64(n)+10))
-					sink := openSink(t, target, s, "?compression="+[]string{"zstd", "none"}[n%2])
+					sink := openSink(t, target, s, "?compression="+[]string{"zstd&bandwidth=1GiB", "none"}[n%2])
 					work.Go(func() { s.carryMany(t, sink, one) })
 				}
 				work.Wait()

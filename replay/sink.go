@@ -71,6 +71,7 @@ type Sink struct {
 	chunks    chunking
 	limit     wait.Rate
 	gates     gates
+	line      line
 	// opening limits the concurrent calls that open or begin something.
 	opening chan struct{}
 	// sent counts the bytes on the wire, content the same data before compression.

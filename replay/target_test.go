@@ -59,6 +59,8 @@ type fault struct {
 	lost  error // returned after the effect
 	cut   bool  // the connection breaks between two parts
 	short bool  // only a part of the range is applied
+
+	held time.Duration // the part of the request's time that the answer gives as the partition's own
 }
 
 type node struct {
@@ -339,6 +341,9 @@ func (n *node) take(stream receiver, first *replaypb.ApplyRequest) (resp *replay
 		resp, err = t.chunk(r, p, h, c, body)
 	} else {
 		resp, err = t.apply(r, p, h, body, f.short)
+	}
+	if resp != nil {
+		resp.HeldNs = int64(f.held)
 	}
 	return resp, cmp.Or(err, f.lost)
 }

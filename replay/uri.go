@@ -32,7 +32,7 @@ type Config struct {
 	// Bandwidth limits the bytes a second on the wire of all partitions of a sink in one process. 0
 	// means no limit.
 	Bandwidth int64
-	// Zstd turns on compression.
+	// Zstd turns on compression wherever the line is distant, narrow or limited by Bandwidth.
 	Zstd bool
 	// RangeBytes is the size, before compression, up to which a range grows on a busy lane.
 	// A larger event goes alone.

@@ -119,7 +119,9 @@ func (w *Writer) openLanes(ctx context.Context, told func(error)) error {
 		if err != nil {
 			return err
 		}
-		w.meter.ToSink.Observe(time.Since(began))
+		took := time.Since(began)
+		w.meter.ToSink.Observe(took)
+		w.sink.line.observeCall(took)
 		return l.setCheckpoint(place)
 	})
 	if err != nil {
