@@ -104,7 +104,7 @@ type snapshot struct {
 
 	compressor compressor
 
-	digest   event.Chain // digest over everything sent
+	digest   rowsDigest
 	rows     uint64
 	keys     uint64
 	key      []byte // key of the last row
@@ -119,7 +119,7 @@ func (s *snapshot) serve(cluster string) error {
 		Applied: feedpb.PositionOf(s.cut.Applied), Names: s.cut.Names, WallMs: s.cut.Wall, Time: s.cut.Time, Keys: s.cut.Keys,
 		Horizons: s.cut.Horizons, Tombstones: s.req.Tombstones, History: uint64(s.cut.History), Born: s.cut.Born, Gaps: make(map[string]*feedpb.Gap, len(s.cut.Gaps)),
 	}
-	base.Partitions = s.cut.Partitions
+	base.Partitions, base.Checksums = s.cut.Partitions, s.req.Checksums
 	_, canPick := s.reader.(keySelector)
 	base.Picked = canPick && len(s.req.Keys) > 0
 	for cluster, g := range s.cut.Gaps {
@@ -137,7 +137,7 @@ func (s *snapshot) serve(cluster string) error {
 			return err
 		}
 	}
-	s.digest = s.cut.Chain
+	s.digest = newRowsDigest(s.cut.Chain, base.Checksums)
 	if err := s.send(&feedpb.SnapshotResponse{Body: &feedpb.SnapshotResponse_Base{Base: base}}); err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func (s *snapshot) serve(cluster string) error {
 		rows, err := s.reader.Next()
 		switch {
 		case errors.Is(err, io.EOF):
-			end := &feedpb.SnapshotEnd{Rows: s.rows, Digest: s.digest[:], Keys: s.keys}
+			end := &feedpb.SnapshotEnd{Rows: s.rows, Digest: s.digest.sum, Keys: s.keys}
 			if r, ok := s.reader.(interface{ Omitted() uint64 }); ok {
 				end.Omitted = proto.Uint64(r.Omitted())
 			}
@@ -177,10 +177,10 @@ func (s *snapshot) sendRows(rows []event.Mutation) error {
 		if cap(m.Event) <= keptBytes {
 			s.encoded = m.Event
 		}
-		s.digest = nextDigest((*[len(s.digest)]byte)(&s.digest), m.Event)
+		s.digest.add(m.Event)
 		m.Event, m.PlainSize = s.compressor.compress(m.Event)
 	}
-	m.Digest = append(m.Digest, s.digest[:]...)
+	m.Digest = s.digest.sum
 	s.count(rows)
 	return s.send(&feedpb.SnapshotResponse{Body: &feedpb.SnapshotResponse_Rows{Rows: m}})
 }

@@ -3,7 +3,6 @@ package feed
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -55,6 +54,9 @@ type SnapshotConfig struct {
 	Libraries bool
 	// Uncompressed turns off compression, which a reader asks for if the replica is far away.
 	Uncompressed bool
+	// Checksums lets the server protect the rows with CRC-32C instead of SHA-256. On a CPU without
+	// SHA instructions, that saves each side a third of its CPU time.
+	Checksums bool
 	// GiveUp is how long OpenSnapshot looks for a serving replica; 0 means for ever.
 	GiveUp time.Duration
 	// Silence is how long the stream may deliver no message before it is given up; 0 means 15 s. A
@@ -130,7 +132,7 @@ type SnapshotReader struct {
 	conn   *connection[feedpb.SnapshotResponse]
 	base   SnapshotBase
 
-	digest [sha256.Size]byte
+	digest rowsDigest
 	rows   uint64
 	keys   uint64 // number of keys in the rows, without deleted ones
 	key    []byte // the last of these keys
@@ -185,7 +187,7 @@ func (r *SnapshotReader) connect() error {
 		return err
 	}
 	req := &feedpb.SnapshotRequest{Namespace: r.cfg.Namespace, Partition: r.cfg.Partition, AfterKey: r.cfg.AfterKey, BeforeKey: r.cfg.BeforeKey, AtLeast: feedpb.PositionOf(r.cfg.AtLeast), Tombstones: r.cfg.Tombstones, Keys: r.cfg.Keys, Libraries: r.cfg.Libraries}
-	req.MostBytes, req.Start = r.cfg.MostBytes, r.cfg.Start
+	req.MostBytes, req.Start, req.Checksums = r.cfg.MostBytes, r.cfg.Start, r.cfg.Checksums
 	r.conn, err = connect[feedpb.SnapshotResponse](&r.search, address, r.cfg.Silence,
 		feedpb.Feed_Snapshot_FullMethodName, func(far bool) any {
 			req.Compress = far && !r.cfg.Uncompressed
@@ -237,7 +239,7 @@ func (r *SnapshotReader) begin(b *feedpb.SnapshotBase) error {
 	if len(r.cfg.Keys) > 0 && !b.Picked && !r.cfg.Tombstones {
 		return fmt.Errorf("feed %s: %s runs an older program, which can't read single keys", r.search.name(), r.conn.address)
 	}
-	r.digest = r.base.Chain
+	r.digest = newRowsDigest(r.base.Chain, b.Checksums)
 	return nil
 }
 
@@ -280,9 +282,9 @@ func (r *SnapshotReader) check(b *feedpb.SnapshotRows) (err error) {
 	if b.Event, err = expand(b.Event, b.PlainSize); err != nil {
 		return r.altered("%d rows after %d: %w", b.Count, r.rows, err)
 	}
-	r.digest = nextDigest(&r.digest, b.Event)
-	if string(b.Digest) != string(r.digest[:]) {
-		return r.altered("%d rows after %d give digest %x, the server has %x", b.Count, r.rows, r.digest, b.Digest)
+	r.digest.add(b.Event)
+	if string(b.Digest) != string(r.digest.sum) {
+		return r.altered("%d rows after %d give digest %x, the server has %x", b.Count, r.rows, r.digest.sum, b.Digest)
 	}
 	if err := event.Decode(b.Event, &r.ev); err != nil {
 		return r.altered("%d rows after %d: %w", b.Count, r.rows, err)
@@ -302,8 +304,8 @@ func (r *SnapshotReader) check(b *feedpb.SnapshotRows) (err error) {
 }
 
 func (r *SnapshotReader) end(e *feedpb.SnapshotEnd) error {
-	if e.Rows != r.rows || string(e.Digest) != string(r.digest[:]) {
-		return r.altered("it ends with %d rows and digest %x, the server sent %d and %x", r.rows, r.digest, e.Rows, e.Digest)
+	if e.Rows != r.rows || string(e.Digest) != string(r.digest.sum) {
+		return r.altered("it ends with %d rows and digest %x, the server sent %d and %x", r.rows, r.digest.sum, e.Rows, e.Digest)
 	}
 	return r.whole(e)
 }
@@ -355,16 +357,4 @@ func (r *SnapshotReader) Close() error {
 		r.err = fmt.Errorf("feed: snapshot of %s: the reader is closed", r.search.name())
 	}
 	return nil
-}
-
-// nextDigest returns the digest after more rows, given in the logged form. It covers every byte.
-// event.DigestOf wouldn't do, because it covers only the content of the JSON: counts, generations
-// and the versions of a whole collection's elements are missing there, and a reader needs them
-// unaltered too.
-func nextDigest(before *[sha256.Size]byte, rows []byte) (after [sha256.Size]byte) {
-	h := sha256.New()
-	h.Write(before[:])
-	h.Write(rows)
-	h.Sum(after[:0])
-	return after
 }

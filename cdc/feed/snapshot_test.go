@@ -175,7 +175,7 @@ func TestSnapshotWithTombstones(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	cfg := serveSnapshot(t, recordSnapshot(t, c))
+	cfg := serveSnapshot(t, recordSnapshot(t, c, false))
 	cfg.Tombstones = true
 	r, err := feed.OpenSnapshot(ctx, cfg)
 	if err == nil {
@@ -259,14 +259,15 @@ func TestSnapshotLost(t *testing.T) {
 }
 
 // recordSnapshot returns all messages that an honest server sends.
-func recordSnapshot(t *testing.T, c *feedtest.Cell) (all []*feedpb.SnapshotResponse) {
+func recordSnapshot(t *testing.T, c *feedtest.Cell, checksums bool) (all []*feedpb.SnapshotResponse) {
 	t.Helper()
 	conn, err := direct.GRPC(c.Nodes[0].Address, c.Dial...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	stream, err := feedpb.NewFeedClient(conn).Snapshot(t.Context(), &feedpb.SnapshotRequest{Namespace: "default", Partition: 3})
+	req := &feedpb.SnapshotRequest{Namespace: "default", Partition: 3, Checksums: checksums}
+	stream, err := feedpb.NewFeedClient(conn).Snapshot(t.Context(), req)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -304,19 +305,28 @@ func serveSnapshot(t *testing.T, messages []*feedpb.SnapshotResponse) feed.Snaps
 	s.start(t, s)
 	return feed.SnapshotConfig{
 		Nodes: []string{s.address}, Dial: s.dial, Namespace: "default", Partition: 3, GiveUp: time.Millisecond,
+		Checksums: true, // which an earlier release ignores
 	}
 }
 
 // If messages are lost, repeated, moved or altered on the way, the reader never reports a complete
 // snapshot.
 func TestAlteredSnapshot(t *testing.T) {
+	t.Run("SHA-256", func(t *testing.T) { testAlteredSnapshot(t, false, 32) })
+	t.Run("CRC-32C", func(t *testing.T) { testAlteredSnapshot(t, true, 4) })
+}
+
+func testAlteredSnapshot(t *testing.T, checksums bool, digestBytes int) {
 	testkit.Bubble(t, func(t *testing.T) {
 		h := feedtest.NewHistory()
 		h.FillCollections(2, 40)
 		h.Fill(2, 20)
 		c := feedtest.NewCellInMemory(t, h, 1)
-		honest := recordSnapshot(t, c)
+		honest := recordSnapshot(t, c, checksums)
 		last := len(honest) - 1
+		if got := len(honest[last].GetEnd().Digest); got != digestBytes {
+			t.Fatalf("a digest of %d bytes, want %d", got, digestBytes)
+		}
 		rows := func(m []*feedpb.SnapshotResponse, i int) *feedpb.SnapshotRows { return m[i].GetRows() }
 		for name, alter := range map[string]func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse{
 			"nothing":       func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { return m },
@@ -336,7 +346,7 @@ func TestAlteredSnapshot(t *testing.T) {
 			"the first byte":      func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { rows(m, 1).Event[0] ^= 64; return m },
 			"the rows' number":    func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { rows(m, 1).Count++; return m },
 			"all rows' number":    func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { m[last].GetEnd().Rows++; return m },
-			"the digest":          func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { rows(m, 1).Digest[31] ^= 1; return m },
+			"the digest":          func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { rows(m, 1).Digest[3] ^= 1; return m },
 			"the base's chain":    func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { m[0].GetBase().Chain[0] ^= 1; return m },
 			"another's partition": func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { m[0].GetBase().Partition++; return m },
 			"no base":             func(m []*feedpb.SnapshotResponse) []*feedpb.SnapshotResponse { return m[1:] },

@@ -33,7 +33,8 @@ type FeedSourceOptions struct {
 	Dial []grpc.DialOption
 	// GiveUp is how long replicas may fail to answer before that counts as a failure; 0 is 5 s.
 	GiveUp time.Duration
-	// Linger, Uncompressed and Checksums are passed on to feed.Config.
+	// Linger, Uncompressed and Checksums are passed on to feed.Config, and the last two also to
+	// feed.SnapshotConfig.
 	Linger                  time.Duration
 	Uncompressed, Checksums bool
 	// Logger logs replicas that can't serve; nil discards the messages.
@@ -154,7 +155,7 @@ func (s *FeedSource) Snapshot(ctx context.Context, namespace string, partition u
 	config := feed.SnapshotConfig{
 		Nodes: s.o.Nodes, Namespace: namespace, Partition: partition, AtLeast: want.AtLeast, AfterKey: want.AfterKey, Tombstones: want.Tombstones,
 		Keys: want.Keys, MostBytes: want.MostBytes, GiveUp: s.o.GiveUp, Dial: s.o.Dial, Logger: s.o.Logger,
-		Uncompressed: s.o.Uncompressed, Start: want.Start,
+		Uncompressed: s.o.Uncompressed, Checksums: s.o.Checksums, Start: want.Start,
 	}
 	r, err := feed.OpenSnapshot(life, config)
 	if problem, ok := errors.AsType[*feed.Error](err); ok && want.Start && problem.Kind == feed.Elsewhere {

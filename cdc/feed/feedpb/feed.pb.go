@@ -1273,7 +1273,9 @@ type SnapshotRequest struct {
 	// The server may compress the rows. Releases before 1.2.0 ignore it.
 	Compress bool `protobuf:"varint,9,opt,name=compress,proto3" json:"compress,omitempty"`
 	// The partition's first state after a growth, without any bounds. A replica that lacks it answers with an error.
-	Start         bool `protobuf:"varint,10,opt,name=start,proto3" json:"start,omitempty"`
+	Start bool `protobuf:"varint,10,opt,name=start,proto3" json:"start,omitempty"`
+	// The digests may be CRC-32C instead of SHA-256. Releases up to 1.4.0 ignore it: see SnapshotBase.checksums.
+	Checksums     bool `protobuf:"varint,11,opt,name=checksums,proto3" json:"checksums,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1381,6 +1383,13 @@ func (x *SnapshotRequest) GetCompress() bool {
 func (x *SnapshotRequest) GetStart() bool {
 	if x != nil {
 		return x.Start
+	}
+	return false
+}
+
+func (x *SnapshotRequest) GetChecksums() bool {
+	if x != nil {
+		return x.Checksums
 	}
 	return false
 }
@@ -1514,6 +1523,7 @@ type SnapshotBase struct {
 	// The definitions of the secondary indexes, if the request asks for libraries. Each is an FT.CREATE in one line.
 	Indexes       [][]byte `protobuf:"bytes,18,rep,name=indexes,proto3" json:"indexes,omitempty"`
 	Partitions    uint32   `protobuf:"varint,19,opt,name=partitions,proto3" json:"partitions,omitempty"` // of the namespace that the state is a partition of; 0 before release 1.2.0
+	Checksums     bool     `protobuf:"varint,20,opt,name=checksums,proto3" json:"checksums,omitempty"`   // the digests are CRC-32C, as requested
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1681,6 +1691,13 @@ func (x *SnapshotBase) GetPartitions() uint32 {
 	return 0
 }
 
+func (x *SnapshotBase) GetChecksums() bool {
+	if x != nil {
+		return x.Checksums
+	}
+	return false
+}
+
 // Gap is a span of time, ns since 1970, in which a state may lack changes made by a cluster: see event.Gap.
 type Gap struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1742,6 +1759,7 @@ type SnapshotRows struct {
 	Event []byte `protobuf:"bytes,1,opt,name=event,proto3" json:"event,omitempty"`
 	Count uint32 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"` // number of mutations
 	// SHA-256 over the digest before (32 bytes; before the first rows, the base's chain) and the event's bytes.
+	// With SnapshotBase.checksums it is the CRC-32C over the same, in 4 bytes, little-endian.
 	Digest        []byte `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`
 	PlainSize     uint32 `protobuf:"varint,4,opt,name=plain_size,json=plainSize,proto3" json:"plain_size,omitempty"` // if it isn't 0, event is compressed with zstd, and had this size for the digest
 	unknownFields protoimpl.UnknownFields
@@ -2444,7 +2462,7 @@ const file_feed_proto_rawDesc = "" +
 	"\blimit_ms\x18\b \x01(\x03R\alimitMs\x125\n" +
 	"\tconsumers\x18\t \x03(\v2\x17.zankv.feed.v1.ConsumerR\tconsumers\x12\x18\n" +
 	"\ahistory\x18\n" +
-	" \x01(\x06R\ahistory\"\xe0\x02\n" +
+	" \x01(\x06R\ahistory\"\xfe\x02\n" +
 	"\x0fSnapshotRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x122\n" +
@@ -2461,12 +2479,13 @@ const file_feed_proto_rawDesc = "" +
 	"most_bytes\x187 \x01(\x04R\tmostBytes\x12\x1a\n" +
 	"\bcompress\x18\t \x01(\bR\bcompress\x12\x14\n" +
 	"\x05start\x18\n" +
-	" \x01(\bR\x05start\"\xb0\x01\n" +
+	" \x01(\bR\x05start\x12\x1c\n" +
+	"\tchecksums\x18\v \x01(\bR\tchecksums\"\xb0\x01\n" +
 	"\x10SnapshotResponse\x121\n" +
 	"\x04base\x18\x01 \x01(\v2\x1b.zankv.feed.v1.SnapshotBaseH\x00R\x04base\x121\n" +
 	"\x04rows\x18\x02 \x01(\v2\x1b.zankv.feed.v1.SnapshotRowsH\x00R\x04rows\x12.\n" +
 	"\x03end\x18\x03 \x01(\v2\x1a.zankv.feed.v1.SnapshotEndH\x00R\x03endB\x06\n" +
-	"\x04body\"\x83\x06\n" +
+	"\x04body\"\xa1\x06\n" +
 	"\fSnapshotBase\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1c\n" +
@@ -2491,7 +2510,8 @@ const file_feed_proto_rawDesc = "" +
 	"\aindexes\x18\x12 \x03(\fR\aindexes\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x13 \x01(\rR\n" +
-	"partitions\x1a;\n" +
+	"partitions\x12\x1c\n" +
+	"\tchecksums\x18\x14 \x01(\bR\tchecksums\x1a;\n" +
 	"\rHorizonsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x10R\x05value:\x028\x01\x1aK\n" +
