@@ -110,6 +110,7 @@ var importers = []struct {
 	{"go.etcd.io/etcd/server/v3", []string{"cluster/meta/etcdserver", "cli/test/bench/etcdload", "wal/walbench"}, false},
 	{"github.com/segmentio/kafka-go", []string{"cdc/kafka", "deployments/examples"}, false},
 	{"github.com/twmb/franz-go", []string{"cdc/kafka/kafkabench"}, false},
+	{"golang.org/x/sys/cpu", []string{"cdc/base/multisha"}, false},
 	{"github.com/minio/minio-go/v7", []string{"cdc/base/s3"}, false},
 	{"github.com/nats-io", []string{"cdc/sink/jetstream"}, false},
 	{"github.com/parquet-go", []string{"cdc/sink/parquet"}, false},

@@ -1,0 +1,99 @@
+//go:build !purego
+
+package multisha
+
+import (
+	"os"
+	"strings"
+
+	"golang.org/x/sys/cpu"
+)
+
+// The costs are measured with BenchmarkBatch. AVX2 gains nothing beside SHA instructions.
+var (
+	avx2            = kernel{lanes: 8, cost: 3}
+	avx512          = kernel{lanes: 16, cost: 2}
+	avx512BesideSHA = kernel{lanes: 16, cost: 7}
+)
+
+// available returns the kernels that this CPU can run, the fastest last.
+func available() []kernel {
+	switch {
+	case !cpu.X86.HasAVX2:
+		return nil
+	case cpu.X86.HasAVX512F && cpu.X86.HasAVX512BW:
+		return []kernel{avx2, avx512}
+	}
+	return []kernel{avx2}
+}
+
+func choose() kernel {
+	kernels := available()
+	// Package cpu doesn't know the SHA instructions. Their CPUID leaf exists wherever AVX2 does.
+	return fastest(kernels, len(kernels) > 0 && cpuHasSHA() && !hidesSHA(os.Getenv("GODEBUG")))
+}
+
+// fastest returns the kernel that gains most over crypto/sha256. sha says whether that package uses
+// SHA instructions.
+func fastest(kernels []kernel, sha bool) kernel {
+	switch {
+	case len(kernels) == 0:
+		return kernel{}
+	case !sha:
+		return kernels[len(kernels)-1]
+	case kernels[len(kernels)-1] == avx512:
+		return avx512BesideSHA
+	}
+	return kernel{}
+}
+
+// hidesSHA reports whether a value of GODEBUG turns the SHA instructions off. As in the runtime,
+// the last setting counts.
+func hidesSHA(godebug string) (hidden bool) {
+	for setting := range strings.SplitSeq(godebug, ",") {
+		switch setting {
+		case "cpu.sha=off", "cpu.all=off":
+			hidden = true
+		case "cpu.sha=on", "cpu.all=on":
+			hidden = false
+		}
+	}
+	return hidden
+}
+
+// compress advances each lane's state by the block that begins offsets[lane] bytes after base.
+func (k kernel) compress(state *laneState, base *byte, offsets *[maxLanes]uint32) {
+	// A call through a function value would move the state to the heap.
+	if k.lanes == avx512.lanes {
+		compressAVX512(state, base, offsets)
+	} else {
+		compressAVX2(state, base, offsets)
+	}
+}
+
+//go:noescape
+func compressAVX2(state *laneState, base *byte, offsets *[maxLanes]uint32)
+
+//go:noescape
+func compressAVX512(state *laneState, base *byte, offsets *[maxLanes]uint32)
+
+func cpuHasSHA() bool
+
+// byteSwap is the pattern with which VPSHUFB reverses the bytes of each word.
+//
+//lint:ignore U1000 only the assembly reads it
+var byteSwap = [16]byte{3, 2, 1, 0, 7, 6, 5, 4, 11, 10, 9, 8, 15, 14, 13, 12}
+
+// roundConstants are the K of FIPS 180-4, 4.2.2.
+//
+//lint:ignore U1000 only the assembly reads it
+var roundConstants = [64]uint32{
+	0x428a2f98, 0x71374491, 0xb5c0fbcf, 0xe9b5dba5, 0x3956c25b, 0x59f111f1, 0x923f82a4, 0xab1c5ed5,
+	0xd807aa98, 0x12835b01, 0x243185be, 0x550c7dc3, 0x72be5d74, 0x80deb1fe, 0x9bdc06a7, 0xc19bf174,
+	0xe49b69c1, 0xefbe4786, 0x0fc19dc6, 0x240ca1cc, 0x2de92c6f, 0x4a7484aa, 0x5cb0a9dc, 0x76f988da,
+	0x983e5152, 0xa831c66d, 0xb00327c8, 0xbf597fc7, 0xc6e00bf3, 0xd5a79147, 0x06ca6351, 0x14292967,
+	0x27b70a85, 0x2e1b2138, 0x4d2c6dfc, 0x53380d13, 0x650a7354, 0x766a0abb, 0x81c2c92e, 0x92722c85,
+	0xa2bfe8a1, 0xa81a664b, 0xc24b8b70, 0xc76c51a3, 0xd192e819, 0xd6990624, 0xf40e3585, 0x106aa070,
+	0x19a4c116, 0x1e376c08, 0x2748774c, 0x34b0bcb5, 0x391c0cb3, 0x4ed8aa4a, 0x5b9cca4f, 0x682e6ff3,
+	0x748f82ee, 0x78a5636f, 0x84c87814, 0x8cc70208, 0x90befffa, 0xa4506ceb, 0xbef9a3f7, 0xc67178f2,
+}
