@@ -6,6 +6,8 @@ import (
 	"encoding/hex"
 	"fmt"
 	"math"
+
+	"github.com/zankv/zankv/cdc/base/multisha"
 )
 
 // Chain is the state of a partition's chain after an event: SHA-256 over the previous chain, the
@@ -74,6 +76,7 @@ type Stamp struct {
 type Scratch struct {
 	mutation []byte
 	event    []byte
+	batch    multisha.Batch[Digest]
 }
 
 // scratchKept bounds the memory that a Scratch keeps after a large value.
@@ -82,6 +85,10 @@ const scratchKept = 1 << 20
 // NextChain returns the chain after ev, given the chain before it. Of st it uses the cluster,
 // namespace, partition, Position and Prev. It allocates only to grow scratch.
 func NextChain(prev Chain, st *Stamp, ev *Event, names Names, scratch *Scratch) Chain {
+	if multisha.Pays(len(ev.Mutations)) {
+		return CloseChain(prev, st, ev.Time, DigestsOf(ev.Mutations, names, scratch), scratch)
+	}
+	// Most events have one mutation. A list of digests would make their chain 4 % slower.
 	b := append(scratch.event[:0], prev[:]...)
 	b = appendHeader(b, chainFormat, st, ev.Time, len(ev.Mutations))
 	for i := range ev.Mutations {
@@ -113,6 +120,27 @@ func DigestOf(m *Mutation, names Names, scratch *Scratch) Digest {
 	}
 	scratch.mutation = b
 	return d
+}
+
+// DigestsOf returns the digest of each mutation. It hashes them together where the CPU gains by
+// that. The result belongs to scratch, and is valid until the next call of DigestsOf or NextChain
+// with it.
+func DigestsOf(mutations []Mutation, names Names, scratch *Scratch) []Digest {
+	scratch.batch.Reset()
+	together := multisha.Pays(len(mutations))
+	for i := range mutations {
+		if together {
+			addDigest(&scratch.batch, &mutations[i], names)
+		} else {
+			scratch.batch.AddSums(DigestOf(&mutations[i], names, scratch))
+		}
+	}
+	return scratch.batch.Sums()
+}
+
+// addDigest adds the digest of m to a batch. m may change as soon as the call returns.
+func addDigest(batch *multisha.Batch[Digest], m *Mutation, names Names) {
+	batch.Add(func(b []byte) []byte { return appendCanonical(b, m, names) })
 }
 
 // appendHeader appends the canonical header:

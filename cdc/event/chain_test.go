@@ -3,6 +3,9 @@ package event
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"math/rand/v2"
+	"slices"
 	"testing"
 )
 
@@ -87,4 +90,87 @@ func TestChainGolden(t *testing.T) {
 	if want := "c239074788f92c6644ef3db05751ad45fb6b80cabeb083059ff5cae3d06b1a13"; got.String() != want {
 		t.Fatalf("got %s, want %s", got, want)
 	}
+}
+
+// manyMutations returns a stream of one event with n random mutations of very different lengths.
+func manyMutations(n int) *stream {
+	r := rand.New(rand.NewPCG(uint64(n), 1))
+	s := newStream(uint64(n), n)
+	ev := &Event{Time: s.events[0].Time, Term: 2}
+	for _, other := range s.events {
+		m := other.Mutations[0]
+		if m.Op == OpSet {
+			m.Value = bytes.Repeat([]byte("v"), r.IntN(1<<r.IntN(19)))
+		}
+		ev.Mutations = append(ev.Mutations, m)
+	}
+	s.events, s.stamps = []*Event{ev}, s.stamps[:1]
+	s.stamps[0].Chain = chainOneByOne(&s.stamps[0], ev, s.names)
+	return s
+}
+
+func chainOneByOne(st *Stamp, ev *Event, names Names) Chain {
+	var digests []Digest
+	for i := range ev.Mutations {
+		digests = append(digests, sha256.Sum256(appendCanonical(nil, &ev.Mutations[i], names)))
+	}
+	return CloseChain(st.PrevChain, st, ev.Time, digests, &Scratch{})
+}
+
+// Mutations that are hashed together give the same chain as one by one, from an event and from its
+// lines.
+func TestChainOfManyMutations(t *testing.T) {
+	var scratch Scratch
+	for _, n := range []int{1, 2, 3, 17, 400, 9} {
+		s := manyMutations(n)
+		st := &s.stamps[0]
+		if got := NextChain(st.PrevChain, st, s.events[0], s.names, &scratch); got != st.Chain {
+			t.Errorf("%d mutations: got %s, want %s", n, got, st.Chain)
+		}
+		digests := DigestsOf(s.events[0].Mutations, s.names, &scratch)
+		if got := CloseChain(st.PrevChain, st, s.events[0].Time, digests, &scratch); got != st.Chain {
+			t.Errorf("%d digests: got %s, want %s", n, got, st.Chain)
+		}
+		lines := s.lines()
+		if err := validateFromStart(t, lines); err != nil {
+			t.Errorf("%d lines: %v", n, err)
+		}
+		// A reconnect repeats lines whose digests still wait.
+		if err := validateFromStart(t, slices.Concat(lines[:n/2], lines[n/4:])); err != nil {
+			t.Errorf("%d lines, some of them twice: %v", n, err)
+		}
+		s.events[0].Mutations[n/2].Group++
+		if err := validateFromStart(t, s.lines()); err == nil {
+			t.Errorf("%d lines: an altered one was accepted", n)
+		}
+	}
+}
+
+// A line without its content has the digest instead. It keeps its place among digests that wait.
+func TestLargeLineAmongManyMutations(t *testing.T) {
+	s := manyMutations(40)
+	ev, lines := s.events[0], s.lines()
+	i := 10 + slices.IndexFunc(ev.Mutations[10:], func(m Mutation) bool { return m.Op == OpSet })
+	large := Line{Stamp: s.stamps[0], Seq: uint32(i), Of: 40, Time: ev.Time, Mutation: ev.Mutations[i]}
+	large.Large.Bytes, large.Check = 1<<30, DigestOf(&large.Mutation, s.names, &Scratch{})
+	lines[i] = appendLarge(nil, &large, s.names)
+	if err := validateFromStart(t, lines); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func validateFromStart(t *testing.T, lines [][]byte) error {
+	v := Validator{AllowReplays: true}
+	v.From(Position{}, Chain{})
+	var p Parser
+	var l Line
+	for _, line := range lines {
+		if err := p.Parse(line, &l); err != nil {
+			t.Fatal(err)
+		}
+		if err := v.Line(&l, p.Names); err != nil {
+			return err
+		}
+	}
+	return v.End()
 }

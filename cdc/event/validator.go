@@ -1,6 +1,10 @@
 package event
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/zankv/zankv/cdc/base/multisha"
+)
 
 // Promise is one of the feed's promises (the architecture page of the manual lists them). A Violation names the broken one.
 type Promise string
@@ -31,8 +35,8 @@ func (v *Violation) Error() string {
 
 // Validator checks the feed's promises on the events of one partition, in the order in which a
 // reader received them. Give it either events (Event) or lines of the JSON (Line, then End), not
-// both. A Validator is of no use after its first violation. It holds only the state of one position
-// and the digests of one event.
+// both. A Validator is of no use after its first violation. It holds only the state of one position,
+// the digests of one event, and at most 1 MiB of mutations that wait to be hashed.
 //
 // It checks lines of all kinds. The digests of filtered mutations stand for the mutations. A
 // heartbeat must name the last event that came and its chain, so it reveals a loss before it. A
@@ -62,7 +66,7 @@ type Validator struct {
 	line    Stamp
 	of      uint32
 	time    int64
-	digests []Digest
+	digests multisha.Batch[Digest]
 	tail    bool // a reconnect repeated only the last lines of the event
 	lost    lostOrders
 

@@ -1,12 +1,14 @@
 package event
 
+import "github.com/zankv/zankv/cdc/base/multisha"
+
 // Line checks the next line of the JSON. names are those of the parser that read it.
 func (v *Validator) Line(l *Line, names Names) error {
 	switch l.Kind {
 	case LineChange:
-		return v.mutations(l, []Digest{l.Digest(names, &v.scratch)}, names)
+		return v.mutations(l, 1, names)
 	case LineFiltered:
-		return v.mutations(l, l.Digests, names)
+		return v.mutations(l, len(l.Digests), names)
 	}
 	if err := v.samePartition(&l.Stamp); err != nil {
 		return err
@@ -27,8 +29,8 @@ func (v *Validator) Line(l *Line, names Names) error {
 
 // End reports the end of the lines. An incomplete event or snapshot is then a violation.
 func (v *Validator) End() error {
-	if len(v.digests) > 0 {
-		return violation(Atomic, v.line.Position, "%d of %d mutations came before the end", len(v.digests), v.of)
+	if v.digests.Len() > 0 {
+		return violation(Atomic, v.line.Position, "%d of %d mutations came before the end", v.digests.Len(), v.of)
 	}
 	if v.snapshot.open {
 		return violation(Atomic, v.snapshot.stamp.Position, "%d rows of a snapshot came before the end, but not all", v.snapshot.rows)
@@ -36,60 +38,71 @@ func (v *Validator) End() error {
 	return nil
 }
 
-// mutations checks consecutive mutations of an event by their digests. l.Seq is the number of the
-// first one.
-func (v *Validator) mutations(l *Line, digests []Digest, names Names) error {
+// mutations checks a line that stands for n consecutive mutations of an event. l.Seq is the number
+// of the first one.
+func (v *Validator) mutations(l *Line, n int, names Names) error {
 	if err := v.leaveSnapshot(l.Stamp.Position, l); err != nil {
 		return err
 	}
 	if v.begins(l) {
-		v.line, v.of, v.time, v.digests = l.Stamp, l.Of, l.Time, v.digests[:0]
+		v.line, v.of, v.time = l.Stamp, l.Of, l.Time
+		v.digests.Reset()
 		v.tail = v.repeats(l.Stamp.Position) && l.Seq > 0
 		v.lost = lostOrders{}
 	}
 	if l.Stamp.Position != v.line.Position {
-		return violation(Atomic, v.line.Position, "%d of %d mutations came before %s", len(v.digests), v.of, l.Stamp.Position)
+		return violation(Atomic, v.line.Position, "%d of %d mutations came before %s", v.digests.Len(), v.of, l.Stamp.Position)
 	}
 	if l.Stamp != v.line || l.Of != v.of || l.Time != v.time {
 		return violation(Atomic, l.Stamp.Position, "mutation %d gives the event another header or chain than those before it", l.Seq)
 	}
 	if v.tail {
-		return v.endOfTail(l, len(digests))
+		return v.endOfTail(l, n)
 	}
 	if v.AnyOrder {
 		v.lost.add(l, l.Seq, names, &v.scratch)
 	}
-	if err := v.add(l, digests); err != nil || len(v.digests) < int(v.of) {
+	if err := v.add(l, names); err != nil || v.digests.Len() < int(v.of) {
 		return err
 	}
+	digests := v.digests.Sums()
 	_, err := v.next(&v.line, func(prev Chain) Chain {
-		return v.chainInAnyOrder(&v.lost, v.digests, &v.line, func() Chain {
-			return CloseChain(prev, &v.line, v.time, v.digests, &v.scratch)
+		return v.chainInAnyOrder(&v.lost, digests, &v.line, func() Chain {
+			return CloseChain(prev, &v.line, v.time, digests, &v.scratch)
 		})
 	}, nil)
-	v.digests = v.digests[:0]
+	v.digests.Reset()
 	return err
 }
 
 // add stores the digests of an event's mutations from l.Seq on. After a reconnect, mutations may
 // come again; their digests must then be the same.
-func (v *Validator) add(l *Line, digests []Digest) error {
-	have := uint32(len(v.digests))
+func (v *Validator) add(l *Line, names Names) error {
+	have, digests := uint32(v.digests.Len()), l.Digests
+	if l.Kind == LineChange {
+		if l.Seq == have && l.Large.Bytes == 0 && multisha.Pays(int(l.Of)) {
+			// Only the event's last line needs this digest, so it can wait for others.
+			addDigest(&v.digests, &l.Mutation, names)
+			return nil
+		}
+		digests = []Digest{l.Digest(names, &v.scratch)}
+	}
 	again := l.Seq < have && v.AllowReplays
 	for i := 0; again && i < len(digests) && int(l.Seq)+i < int(have); i++ {
-		again = digests[i] == v.digests[int(l.Seq)+i]
+		again = digests[i] == v.digests.Sums()[int(l.Seq)+i]
 	}
 	if l.Seq != have && !again {
 		return violation(Atomic, l.Stamp.Position, "mutation %d came where %d of %d was due", l.Seq, have, v.of)
 	}
-	v.digests = append(v.digests[:l.Seq], digests...)
+	v.digests.Truncate(int(l.Seq))
+	v.digests.AddSums(digests...)
 	return nil
 }
 
 // begins reports whether a line is the first one received of an event. After a reconnect, that may
 // happen while another event is incomplete. The lines of the incomplete event are then discarded.
 func (v *Validator) begins(l *Line) bool {
-	if !v.tail && len(v.digests) == 0 {
+	if !v.tail && v.digests.Len() == 0 {
 		return true
 	}
 	return v.AllowReplays && l.Stamp.Position != v.line.Position && (v.tail || v.repeats(l.Stamp.Position))
@@ -113,13 +126,14 @@ func (v *Validator) endOfTail(l *Line, n int) error {
 // leaveEvent prepares for a line that doesn't belong to an event. An incomplete event is then a
 // violation, unless a reconnect went back to a point before it. last is the last event before l.
 func (v *Validator) leaveEvent(last Position, l *Line) error {
-	if !v.tail && len(v.digests) == 0 {
+	if !v.tail && v.digests.Len() == 0 {
 		return nil
 	}
 	if !v.repeats(last) {
-		return violation(Atomic, v.line.Position, "%d of %d mutations came before a %s", len(v.digests), v.of, l.Kind)
+		return violation(Atomic, v.line.Position, "%d of %d mutations came before a %s", v.digests.Len(), v.of, l.Kind)
 	}
-	v.tail, v.digests = false, v.digests[:0]
+	v.tail = false
+	v.digests.Reset()
 	return nil
 }
 

@@ -32,7 +32,8 @@ func (v *Validator) beginSnapshot(l *Line) error {
 	}
 	if last.Compare(v.line.Position) < 0 {
 		// The snapshot gives up an incomplete event, because its gap begins before that.
-		v.tail, v.digests = false, v.digests[:0]
+		v.tail = false
+		v.digests.Reset()
 	} else if err := v.leaveEvent(last, l); err != nil {
 		return err
 	}

@@ -164,22 +164,18 @@ func (w *Writer) change(ctx context.Context, st *event.Stamp, ev *event.Event, m
 func (w *Writer) filtered(ctx context.Context, st *event.Stamp, ev *event.Event, names event.Names) error {
 	p := &w.end.partial
 	first, i := p.seq, int(p.seq)
-	w.run = w.run[:0]
-	for ; i < len(ev.Mutations) && len(w.run) < w.digestsPerLine; i++ {
-		m := &ev.Mutations[i]
-		if i > int(first) && w.Passes(m, names) {
+	for ; i < len(ev.Mutations) && (!w.digests || i-int(first) < w.digestsPerLine); i++ {
+		if i > int(first) && w.Passes(&ev.Mutations[i], names) {
 			break
-		}
-		if w.digests {
-			w.run = append(w.run, event.DigestOf(m, names, &w.scratch))
 		}
 	}
 	if w.digests {
+		run := event.DigestsOf(ev.Mutations[first:i], names, &w.scratch)
 		of := uint32(len(ev.Mutations))
 		message := Message{Kind: Filtered, Position: st.Position, Prev: st.Prev, Chain: st.Chain, History: st.History, Seq: first, Of: of, Time: ev.Time}
-		size := int64(event.FilteredBytes(len(w.run)) + w.fixed)
+		size := int64(event.FilteredBytes(len(run)) + w.fixed)
 		err := w.out.appendLine(ctx, &message, nil, true, size, &eventProgress{}, func(dst []byte) []byte {
-			return event.AppendFiltered(dst, st, ev.Time, first, of, w.run)
+			return event.AppendFiltered(dst, st, ev.Time, first, of, run)
 		})
 		if err != nil {
 			return w.sender.failUnless(ctx, err)

@@ -100,7 +100,6 @@ type Writer struct {
 	// predecessor is for the first line of a stream that was taken over; otherwise nil.
 	predecessor *event.Predecessor
 
-	run     []event.Digest // digests of the mutations that are being left out
 	scratch event.Scratch
 	lines   event.Lines
 }

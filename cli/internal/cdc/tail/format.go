@@ -93,7 +93,6 @@ type lines struct {
 	matches  *Matches
 
 	matcher *message.Matcher // the compiled filter; nil until the first event names the cluster, and without a filter
-	left    []event.Digest   // digests of the mutations left out directly before this one
 	scratch event.Scratch
 	json    event.Lines
 }
@@ -118,30 +117,28 @@ func (l *lines) Passes(st *event.Stamp, m *event.Mutation, names event.Names) (b
 
 func (l *lines) Event(dst []byte, st *event.Stamp, ev *event.Event, names event.Names) ([]byte, bool, error) {
 	l.json.Begin(st, ev)
-	shown := false
+	shown, from := false, 0 // from is the first mutation after the last printed one
 	for i := range ev.Mutations {
 		passes, err := l.Passes(st, &ev.Mutations[i], names)
 		switch {
 		case err != nil:
 			return dst, shown, err
 		case passes:
-			dst = l.leave(dst, st, ev, i)
+			dst = l.leave(dst, st, ev, from, i, names)
 			dst = l.line(dst, st, ev, i, names)
-			shown = true
-		case l.digests:
-			l.left = append(l.left, event.DigestOf(&ev.Mutations[i], names, &l.scratch))
+			shown, from = true, i+1
 		}
 	}
-	return l.leave(dst, st, ev, len(ev.Mutations)), shown, nil
+	return l.leave(dst, st, ev, from, len(ev.Mutations), names), shown, nil
 }
 
-// leave appends the digests of the mutations left out before mutation i.
-func (l *lines) leave(dst []byte, st *event.Stamp, ev *event.Event, i int) []byte {
-	if len(l.left) > 0 {
-		dst = event.AppendFiltered(dst, st, ev.Time, uint32(i-len(l.left)), uint32(len(ev.Mutations)), l.left)
-		l.left = l.left[:0]
+// leave appends the digests of the mutations [from, to), which the filter has left out.
+func (l *lines) leave(dst []byte, st *event.Stamp, ev *event.Event, from, to int, names event.Names) []byte {
+	if !l.digests || from == to {
+		return dst
 	}
-	return dst
+	digests := event.DigestsOf(ev.Mutations[from:to], names, &l.scratch)
+	return event.AppendFiltered(dst, st, ev.Time, uint32(from), uint32(len(ev.Mutations)), digests)
 }
 
 func (l *lines) Heartbeat(dst []byte, last *event.Stamp, position event.Position, time int64) []byte {
