@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cli/internal/cdc/reading"
 	"github.com/zankv/zankv/cli/internal/failure"
@@ -24,7 +23,6 @@ type printer struct {
 	until      Until
 	heartbeats bool
 	meter      *reading.Meter
-	validator  event.Validator
 	any        bool // an event came, shown or not
 	syncing    bool // the last event was one of a full sync
 
@@ -113,10 +111,8 @@ func (p *printer) item(item *feed.Item) error {
 	if p.until.past(item.Bookmark, item.Event.Time) {
 		return io.EOF
 	}
+	// The reader has checked order, gaps and chain. A Validator would only hash everything again.
 	p.any = true
-	if _, err := p.validator.Event(item.Stamp, item.Event, item.Names); err != nil {
-		return err
-	}
 	p.warnOfFullSync(item)
 	var shown bool
 	var err error
