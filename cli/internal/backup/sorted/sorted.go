@@ -27,6 +27,8 @@ const (
 	runBytes = 64 << 20
 	// blockBytes is the distance between two keys that a File keeps in memory.
 	blockBytes = 64 << 10
+	// leastBuffer is the smallest buffer of a run that is being merged.
+	leastBuffer = 4 << 10
 	// perRecord is the memory of a record besides its bytes.
 	perRecord = 64
 	// maxLength bounds a key or value that is read back.
@@ -35,13 +37,19 @@ const (
 
 type record struct{ key, value []byte }
 
+// held is a record in memory: its bounds in Writer.keys and Writer.values, and the number of records
+// before it.
+type held struct{ key, keyEnd, value, valueEnd, age int }
+
 // Writer collects records.
 type Writer struct {
 	dir  string
 	most int // runBytes
 	runs []*File
-	now  []record
+	now  []held
 	size int
+	// The keys lie apart from the values, so that they stay in the CPU's cache while they are sorted.
+	keys, values []byte
 }
 
 // NewWriter returns a Writer that works in a folder, which it creates when it needs it. End the Writer
@@ -51,9 +59,17 @@ func NewWriter(dir string) *Writer { return &Writer{dir: dir, most: runBytes} }
 // NewSmallWriter is NewWriter with half the memory.
 func NewSmallWriter(dir string) *Writer { return &Writer{dir: dir, most: runBytes / 2} }
 
+// NewWriterOf is NewWriter with about so many bytes of memory.
+func NewWriterOf(dir string, memory int) *Writer { return &Writer{dir: dir, most: memory} }
+
 // Add adds a record. It copies both slices.
 func (w *Writer) Add(key, value []byte) error {
-	w.now = append(w.now, record{bytes.Clone(key), bytes.Clone(value)})
+	k, v := len(w.keys), len(w.values)
+	if v+len(value) > cap(w.values) && v > blockBytes {
+		w.values = slices.Grow(w.values, w.most-w.size+len(value)) // append would copy a run five times
+	}
+	w.keys, w.values = append(w.keys, key...), append(w.values, value...)
+	w.now = append(w.now, held{k, len(w.keys), v, len(w.values), len(w.now)})
 	if w.size += len(key) + len(value) + perRecord; w.size < w.most {
 		return nil
 	}
@@ -65,19 +81,24 @@ func (w *Writer) flush() error {
 	if len(w.now) == 0 {
 		return nil
 	}
-	slices.SortStableFunc(w.now, func(a, b record) int { return bytes.Compare(a.key, b.key) })
+	slices.SortFunc(w.now, func(a, b held) int {
+		if c := bytes.Compare(w.keys[a.key:a.keyEnd], w.keys[b.key:b.keyEnd]); c != 0 {
+			return c
+		}
+		return a.age - b.age
+	})
 	f, err := w.create(fmt.Sprintf("run-%d", len(w.runs)))
 	if err != nil {
 		return err
 	}
 	w.runs = append(w.runs, f)
 	out := bufio.NewWriterSize(f.file, 1<<20)
-	for i := range w.now {
-		if err := f.put(out, &w.now[i]); err != nil {
+	for _, h := range w.now {
+		if err := f.put(out, &record{w.keys[h.key:h.keyEnd], w.values[h.value:h.valueEnd]}); err != nil {
 			return err
 		}
 	}
-	w.now, w.size = nil, 0
+	w.now, w.keys, w.values, w.size = w.now[:0], w.keys[:0], w.values[:0], 0
 	return out.Flush()
 }
 
@@ -95,6 +116,7 @@ func (w *Writer) Each(key []byte, visit func(value []byte) error) error {
 	if err := w.flush(); err != nil {
 		return err
 	}
+	w.now, w.keys, w.values = nil, nil, nil
 	next := append(bytes.Clone(key), 0)
 	for _, f := range w.runs {
 		if err := f.Range(key, next, func(_, value []byte) (bool, error) { return true, visit(value) }); err != nil {
@@ -109,7 +131,7 @@ func (w *Writer) Remove() (err error) {
 	for _, f := range w.runs {
 		err = errors.Join(err, f.Close(), os.Remove(f.file.Name()))
 	}
-	w.runs, w.now, w.size = nil, nil, 0
+	*w = Writer{dir: w.dir, most: w.most}
 	return err
 }
 
@@ -124,11 +146,16 @@ func readRecord(in *bufio.Reader) (r record, err error) {
 	if r.key, err = readBytes(in); err != nil {
 		return r, err
 	}
-	r.value, err = readBytes(in)
+	r.value, err = readValue(in)
+	return r, err
+}
+
+func readValue(in *bufio.Reader) ([]byte, error) {
+	value, err := readBytes(in)
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
-	return r, err
+	return value, err
 }
 
 func readBytes(in *bufio.Reader) ([]byte, error) {
@@ -144,10 +171,11 @@ func readBytes(in *bufio.Reader) ([]byte, error) {
 	return b, err
 }
 
-// run is a sorted run that is being merged.
+// run is a sorted run that is being merged. The value of its next key is still unread, because a large
+// one in each run would add up.
 type run struct {
 	in   *bufio.Reader
-	next record
+	next []byte
 	age  int
 }
 
@@ -156,7 +184,7 @@ type runs []*run
 func (r runs) Len() int      { return len(r) }
 func (r runs) Swap(i, j int) { r[i], r[j] = r[j], r[i] }
 func (r runs) Less(i, j int) bool {
-	c := bytes.Compare(r[i].next.key, r[j].next.key)
+	c := bytes.Compare(r[i].next, r[j].next)
 	return c < 0 || c == 0 && r[i].age < r[j].age
 }
 func (r *runs) Push(x any) { *r = append(*r, x.(*run)) }
@@ -173,19 +201,24 @@ func (w *Writer) All(visit func(key, value []byte) error) (err error) {
 	if err := w.flush(); err != nil {
 		return err
 	}
-	all := make(runs, len(w.runs))
+	w.now, w.keys, w.values = nil, nil, nil
+	all, buffer := make(runs, len(w.runs)), min(max(w.most/max(len(w.runs), 1), leastBuffer), blockBytes)
 	for age, f := range w.runs {
-		all[age] = &run{in: bufio.NewReaderSize(io.NewSectionReader(f.file, 0, f.size), blockBytes), age: age}
-		if all[age].next, err = readRecord(all[age].in); err != nil {
+		all[age] = &run{in: bufio.NewReaderSize(io.NewSectionReader(f.file, 0, f.size), buffer), age: age}
+		if all[age].next, err = readBytes(all[age].in); err != nil {
 			return err
 		}
 	}
 	for heap.Init(&all); len(all) > 0; {
 		r := all[0]
-		if err := visit(r.next.key, r.next.value); err != nil {
+		value, err := readValue(r.in)
+		if err == nil {
+			err = visit(r.next, value)
+		}
+		if err != nil {
 			return err
 		}
-		if r.next, err = readRecord(r.in); errors.Is(err, io.EOF) {
+		if r.next, err = readBytes(r.in); errors.Is(err, io.EOF) {
 			_ = w.runs[r.age].file.Truncate(0) // only to free the space
 			heap.Pop(&all)
 		} else if err != nil {
@@ -243,9 +276,9 @@ type block struct {
 
 func (f *File) put(out *bufio.Writer, r *record) error {
 	if n := len(f.blocks); n == 0 || f.size-f.blocks[n-1].offset >= blockBytes {
-		f.blocks = append(f.blocks, block{r.key, f.size})
+		f.blocks = append(f.blocks, block{bytes.Clone(r.key), f.size})
 	}
-	n, err := out.Write(appendRecord(nil, r))
+	n, err := out.Write(appendRecord(out.AvailableBuffer(), r))
 	f.size += int64(n)
 	f.count++
 	return err
