@@ -3,6 +3,7 @@ package rdb
 import (
 	"encoding/binary"
 	"fmt"
+	"hash/crc64"
 	"strconv"
 	"strings"
 )
@@ -47,20 +48,62 @@ const (
 // supports. limit bounds the decompressed parts of one value. library gets the code of each library of
 // functions. An error of visit ends it, and is returned as it is; all others are FileErrors.
 func Each(file []byte, limit int, visit func(k *Key) error, library func(code []byte)) error {
-	version, err := fileVersion(file)
-	if err != nil {
-		return err
+	s := Scanner{Limit: limit, Visit: visit, Library: library}
+	return s.Finish(file)
+}
+
+// Scanner does the work of Each for a file that is still arriving. Its fields are Each's arguments.
+type Scanner struct {
+	Limit   int
+	Visit   func(k *Key) error
+	Library func(code []byte)
+
+	offset int64  // of the first opcode that isn't read
+	key    Key    // the database and the expiry that the opcodes before offset have set
+	summed int64  // sum covers so many bytes
+	sum    uint64 // as checksum returns it
+}
+
+// Offset returns the number of bytes that the scanner is done with.
+func (s *Scanner) Offset() int64 { return s.offset }
+
+// Advance visits the further keys that a prefix of the file has completely. It returns only the errors
+// of Visit: only Finish can tell damage from missing bytes.
+func (s *Scanner) Advance(prefix []byte) error {
+	_, stopped, _ := s.scan(prefix)
+	s.sumUpTo(prefix, s.offset)
+	return stopped
+}
+
+// Finish visits the remaining keys of the whole file, and checks it.
+func (s *Scanner) Finish(file []byte) error {
+	version, stopped, bad := s.scan(file)
+	if stopped != nil {
+		return stopped
+	} else if bad != nil {
+		return bad
 	}
-	r := reader{p: file[headBytes:], valkey: version >= valkeyVersion}
-	var k Key
-	for {
+	return s.checkEnd(file, version)
+}
+
+func (s *Scanner) sumUpTo(file []byte, end int64) {
+	s.sum, s.summed = ^crc64.Update(^s.sum, jones, file[s.summed:end]), end
+}
+
+// scan reads up to opEnd, an error of Visit, or an opcode that it can't read.
+func (s *Scanner) scan(file []byte) (version int, stopped, bad error) {
+	if version, bad = fileVersion(file); bad != nil {
+		return 0, nil, bad
+	}
+	r := reader{p: file[max(s.offset, int64(headBytes)):], valkey: version >= valkeyVersion}
+	for k := &s.key; ; {
 		at, rest := int64(len(file)-len(r.p)), r.p
-		r.limit, r.foreign = limit, ""
+		// The name and the value of a key that was cut short point into an earlier prefix.
+		s.offset, *k = at, Key{Database: k.Database, ExpireAt: k.ExpireAt}
+		r.limit, r.foreign = s.Limit, ""
 		switch op := r.byte(); op {
 		case opEnd:
-			if end := int64(len(file)) - int64(len(r.p)); r.problem == "" {
-				return checkEnd(file[:end], r.p, version)
-			}
+			return version, nil, nil
 		case opDatabase:
 			k.Database, _ = r.length()
 		case opExpireMs:
@@ -83,7 +126,7 @@ func Each(file []byte, limit int, visit func(k *Key) error, library func(code []
 			r.string()
 		case opFunction:
 			if code := r.string(); r.problem == "" {
-				library(code)
+				s.Library(code)
 			}
 		case opIdle:
 			r.length()
@@ -94,8 +137,8 @@ func Each(file []byte, limit int, visit func(k *Key) error, library func(code []
 			if r.skipModule(); r.problem != "" {
 				break
 			}
-			if err := visit(&Key{Foreign: "data of the module type " + moduleName(id), Keyless: true}); err != nil {
-				return err
+			if err := s.Visit(&Key{Foreign: "data of the module type " + moduleName(id), Keyless: true}); err != nil {
+				return version, err, nil
 			}
 		case opExtension:
 			if r.valkey {
@@ -107,7 +150,7 @@ func Each(file []byte, limit int, visit func(k *Key) error, library func(code []
 			k.Value = r.value(op)
 			if r.unknown || k.Rows != nil {
 				unknown := &TypeError{Type: op, Version: uint16(version), What: r.foreign}
-				return &FileError{Offset: at, Err: fmt.Errorf("key %.60q: %w", k.Name, unknown)}
+				return version, nil, &FileError{Offset: at, Err: fmt.Errorf("key %.60q: %w", k.Name, unknown)}
 			}
 			left := r.p
 			if k.Foreign = r.foreign; r.problem == "" && k.Foreign == "" {
@@ -117,16 +160,16 @@ func Each(file []byte, limit int, visit func(k *Key) error, library func(code []
 				break
 			}
 			r.p = left
-			if err := visit(&k); err != nil {
-				return err
+			if err := s.Visit(k); err != nil {
+				return version, err, nil
 			}
-			k = Key{Database: k.Database}
+			k.ExpireAt = 0
 		}
 		if r.problem != "" {
 			if len(rest) == 0 {
 				r.problem = "it is cut short"
 			}
-			return &FileError{Offset: at, Err: fmt.Errorf("%w: %s", ErrFormat, r.problem)}
+			return version, nil, &FileError{Offset: at, Err: fmt.Errorf("%w: %s", ErrFormat, r.problem)}
 		}
 	}
 }
@@ -154,15 +197,20 @@ func fileVersion(file []byte) (int, error) {
 }
 
 // checkEnd compares the checksum at the end of a file. 0 means that the writer computed none.
-func checkEnd(content, rest []byte, version int) error {
+func (s *Scanner) checkEnd(file []byte, version int) error {
 	if version < 5 {
 		return nil
 	}
-	at := int64(len(content))
+	at := s.offset + 1 // behind opEnd
+	rest := file[at:]
 	if len(rest) < 8 {
 		return &FileError{Offset: at, Err: fmt.Errorf("%w: it is cut short", ErrFormat)}
 	}
-	if want := binary.LittleEndian.Uint64(rest); want != 0 && checksum(content) != want {
+	want := binary.LittleEndian.Uint64(rest)
+	if want == 0 {
+		return nil
+	}
+	if s.sumUpTo(file, at); s.sum != want {
 		return &FileError{Offset: at, Err: ErrChecksum}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -128,4 +129,41 @@ func TestFunctions(t *testing.T) {
 func FuzzEach(f *testing.F) {
 	f.Add([]byte("REDIS0009\xfe\x00\x00\x01s\x01v\xff"))
 	f.Fuzz(func(_ *testing.T, file []byte) { each(file) })
+}
+
+// However a file arrives, a Scanner visits what Each does.
+func TestScannerOfGrowingFile(t *testing.T) {
+	for _, name := range []string{"redis8.rdb", "valkey9.rdb", "foreign.rdb"} {
+		file, err := os.ReadFile("testdata/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		scan := func(file []byte, step int) (string, error) {
+			var all strings.Builder
+			s := Scanner{Limit: 1 << 20, Library: func(code []byte) { all.Write(code) }, Visit: func(k *Key) error {
+				fmt.Fprintln(&all, k.Database, k.Name, k.ExpireAt, k.Type, k.String, k.Items, k.Foreign, k.Keyless)
+				return nil
+			}}
+			for n := 0; step > 0 && n <= len(file); n += step {
+				if err := s.Advance(file[:n:n]); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if step == 1 && s.Offset() != int64(len(file))-9 {
+				t.Errorf("%s: only %d of %d bytes were read before the end", name, s.Offset(), len(file))
+			}
+			err := s.Finish(file)
+			return all.String(), err
+		}
+		want, _ := scan(file, 0)
+		for _, step := range []int{1, 97} {
+			if got, err := scan(file, step); got != want || err != nil {
+				t.Errorf("%s in steps of %d: %v, or other keys", name, step, err)
+			}
+		}
+		file[len(file)-1] ^= 1
+		if _, err := scan(file, 97); !errors.Is(err, ErrChecksum) {
+			t.Errorf("%s with a wrong checksum: %v", name, err)
+		}
+	}
 }
