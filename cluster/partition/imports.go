@@ -11,8 +11,8 @@ import (
 )
 
 // Import is a partition's part in an import from Redis. cdc/client/import.proto describes its methods. Each
-// change is a barrier, so it sees all earlier ones in the store. Errors are ImportRefusal and those of Switch.Serve,
-// and each call may be repeated.
+// change is a barrier, so it sees all earlier ones in the store; importStep has the exception. Errors are
+// ImportRefusal and those of Switch.Serve, and each call may be repeated.
 type Import struct{ r *Replica }
 
 // ImportRefusal says why a call contradicts the partition's state. The call has changed nothing.
@@ -158,6 +158,7 @@ func (m Import) run(ctx context.Context, spec *command.Spec,
 		default:
 			r.lead.noteChanges(b, 0)
 			r.proposer.answerWithBatch(l, req, b)
+			r.proposer.closeBatch()
 		}
 	}})
 	if err != nil {

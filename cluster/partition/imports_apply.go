@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -49,29 +50,72 @@ type ImportResult struct {
 
 // Apply runs as many units as fit into one event. It runs none unless the batch begins at the stored
 // checkpoint. A unit that can't run ends the event, and is refused when it is the first.
-func (m Import) Apply(ctx context.Context, in *ImportBatch) (out ImportResult, err error) {
+func (m Import) Apply(ctx context.Context, in *ImportBatch) (ImportResult, error) {
+	s := newImportStep(in)
+	err := m.applyStep(ctx, s, nil)
+	return s.out, err
+}
+
+// errInFlight ends an attempt to follow another step into flight. It never leaves this file.
+const errInFlight = ImportRefusal("it has to wait for the changes in flight")
+
+// applyStep sets s.out. before is the step that was evaluated last, or nil.
+func (m Import) applyStep(ctx context.Context, s, before *importStep) error {
 	if m.r.group.Space() != multiraft.SpaceEnough {
-		return out, fmt.Errorf("%w: %s", ErrUnknownOutcome, m.r.spaceText()) // the importer tries again
+		return fmt.Errorf("%w: %s", ErrUnknownOutcome, m.r.spaceText()) // the importer tries again
 	}
-	defer m.preload(in).Release()
-	err = m.run(ctx, barrierTask, func(mark store.ImportMark, req *command.Request) (err error) {
-		if err := ownedBy(mark, in.Owner); err != nil {
+	defer m.preload(&s.in).Release()
+	loads := s.in.loadsKeys()
+	if loads && before != nil {
+		err := m.run(ctx, writeTask, func(_ store.ImportMark, req *command.Request) error {
+			if !before.mayBeFollowed(&m.r.proposer) || !s.in.continues(before) {
+				return errInFlight
+			}
+			return m.evaluateStep(s, req, loads)
+		})
+		if !errors.Is(err, errInFlight) {
+			return err
+		}
+	}
+	return m.run(ctx, barrierTask, func(mark store.ImportMark, req *command.Request) (err error) {
+		if err := ownedBy(mark, s.in.Owner); err != nil {
 			return err
 		}
 		if mark.Finished {
 			return errNoImport
 		}
-		if out.Checkpoint, err = m.r.store.ImportCheckpoint(in.Source); err != nil || out.Checkpoint != in.From {
+		s.out.Checkpoint, err = m.r.store.ImportCheckpoint(s.in.Source)
+		if err != nil || s.out.Checkpoint != s.in.From {
 			return err
 		}
-		eval := m.r.evaluator
-		eval.scripts.begin(&lane{}, req)
-		e := importEvent{eval: eval, b: eval.openBatch(), limits: cmp.Or(m.r.opts.Limits, &command.DefaultLimits)}
-		out, err = e.fill(in)
-		eval.ctx.NoExpiry, eval.ctx.Args = false, nil
-		return err
+		return m.evaluateStep(s, req, loads)
 	})
-	return out, err
+}
+
+// continues reports whether the batch begins where an evaluated step ends.
+func (in *ImportBatch) continues(s *importStep) bool {
+	return in.Owner == s.in.Owner && in.Source == s.in.Source && in.From == s.out.Checkpoint
+}
+
+// evaluateStep fills the open batch. If loads is set, the next step may follow it into flight.
+func (m Import) evaluateStep(s *importStep, req *command.Request, loads bool) (err error) {
+	eval := m.r.evaluator
+	eval.scripts.begin(&lane{}, req)
+	e := importEvent{eval: eval, b: eval.openBatch(), limits: cmp.Or(m.r.opts.Limits, &command.DefaultLimits)}
+	if req.Spec == writeTask {
+		e.free = m.r.lead.keyFree
+	}
+	s.out, err = e.fill(&s.in)
+	eval.ctx.NoExpiry, eval.ctx.Args = false, nil
+	if err != nil {
+		return err
+	}
+	if loads {
+		req.Spec = writeTask // so its batch doesn't become a barrier
+		s.req, s.term, s.generation = req, e.b.ev.Term, e.b.Generation
+	}
+	s.planned <- s.out
+	return nil
 }
 
 // preload loads the rows of a batch's commands. The caller releases the job.
@@ -100,6 +144,8 @@ type importEvent struct {
 	b      *batch
 	limits *command.Limits
 	reply  command.Reply
+	// free reports whether a key may be written. It is nil if nothing is in flight.
+	free func(key []byte) bool
 	// resume is where the current unit begins, and after it has run, where it continues.
 	resume []byte
 }
@@ -149,6 +195,9 @@ func (e *importEvent) runUnit(u *ImportUnit) error {
 	for _, args := range u.Commands {
 		spec, problem := e.resolve(args, len(u.Commands) == 1)
 		if problem == "" {
+			if e.free != nil && !eachKeyOf(spec, args, e.free) {
+				return errInFlight
+			}
 			if err := e.runCommand(u, spec, args); err != nil {
 				return err
 			}
