@@ -272,8 +272,9 @@ type ImportBatch struct {
 	From          *ImportCheckpoint      `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"`
 	Copy          int64                  `protobuf:"varint,6,opt,name=copy,proto3" json:"copy,omitempty"` // of all units
 	ReplicationId string                 `protobuf:"bytes,7,opt,name=replication_id,json=replicationId,proto3" json:"replication_id,omitempty"`
-	Units         []*ImportUnit          `protobuf:"bytes,8,rep,name=units,proto3" json:"units,omitempty"`
-	Resume        []byte                 `protobuf:"bytes,9,opt,name=resume,proto3" json:"resume,omitempty"` // of the last result
+	// Each is an encoded ImportUnit. On the wire that is the same as a repeated message, but it can be read in place.
+	Units         [][]byte `protobuf:"bytes,8,rep,name=units,proto3" json:"units,omitempty"`
+	Resume        []byte   `protobuf:"bytes,9,opt,name=resume,proto3" json:"resume,omitempty"` // of the last result
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -357,7 +358,7 @@ func (x *ImportBatch) GetReplicationId() string {
 	return ""
 }
 
-func (x *ImportBatch) GetUnits() []*ImportUnit {
+func (x *ImportBatch) GetUnits() [][]byte {
 	if x != nil {
 		return x.Units
 	}
@@ -570,7 +571,7 @@ const file_import_proto_rawDesc = "" +
 	"\x04copy\x18\x01 \x01(\x03R\x04copy\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x12\n" +
 	"\x04step\x18\x03 \x01(\x03R\x04step\x12%\n" +
-	"\x0ereplication_id\x18\x04 \x01(\tR\rreplicationId\"\xb4\x02\n" +
+	"\x0ereplication_id\x18\x04 \x01(\tR\rreplicationId\"\x97\x02\n" +
 	"\vImportBatch\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x14\n" +
@@ -578,8 +579,8 @@ const file_import_proto_rawDesc = "" +
 	"\x06source\x18\x04 \x01(\tR\x06source\x125\n" +
 	"\x04from\x18\x05 \x01(\v2!.zankv.replay.v1.ImportCheckpointR\x04from\x12\x12\n" +
 	"\x04copy\x18\x06 \x01(\x03R\x04copy\x12%\n" +
-	"\x0ereplication_id\x18\a \x01(\tR\rreplicationId\x121\n" +
-	"\x05units\x18\b \x03(\v2\x1b.zankv.replay.v1.ImportUnitR\x05units\x12\x16\n" +
+	"\x0ereplication_id\x18\a \x01(\tR\rreplicationId\x12\x14\n" +
+	"\x05units\x18\b \x03(\fR\x05units\x12\x16\n" +
 	"\x06resume\x18\t \x01(\fR\x06resume\"\x9e\x01\n" +
 	"\n" +
 	"ImportUnit\x12\x16\n" +
@@ -594,13 +595,14 @@ const file_import_proto_rawDesc = "" +
 	"\n" +
 	"checkpoint\x18\x01 \x01(\v2!.zankv.replay.v1.ImportCheckpointR\n" +
 	"checkpoint\x12\x16\n" +
-	"\x06resume\x18\x02 \x01(\fR\x06resume2\xe6\x02\n" +
+	"\x06resume\x18\x02 \x01(\fR\x06resume2\xb4\x03\n" +
 	"\x06Import\x12D\n" +
 	"\x04Read\x12\x1e.zankv.replay.v1.ImportRequest\x1a\x1c.zankv.replay.v1.ImportState\x12E\n" +
 	"\x05Begin\x12\x1e.zankv.replay.v1.ImportRequest\x1a\x1c.zankv.replay.v1.ImportState\x12D\n" +
 	"\x04Note\x12\x1e.zankv.replay.v1.ImportRequest\x1a\x1c.zankv.replay.v1.ImportState\x12C\n" +
 	"\x03End\x12\x1e.zankv.replay.v1.ImportRequest\x1a\x1c.zankv.replay.v1.ImportState\x12D\n" +
-	"\x05Apply\x12\x1c.zankv.replay.v1.ImportBatch\x1a\x1d.zankv.replay.v1.ImportResultB,Z*github.com/zankv/zankv/cdc/client/replaypbb\x06proto3"
+	"\x05Apply\x12\x1c.zankv.replay.v1.ImportBatch\x1a\x1d.zankv.replay.v1.ImportResult\x12L\n" +
+	"\tApplyMany\x12\x1c.zankv.replay.v1.ImportBatch\x1a\x1d.zankv.replay.v1.ImportResult(\x010\x01B,Z*github.com/zankv/zankv/cdc/client/replaypbb\x06proto3"
 
 var (
 	file_import_proto_rawDescOnce sync.Once
@@ -628,25 +630,26 @@ var file_import_proto_goTypes = []any{
 var file_import_proto_depIdxs = []int32{
 	7,  // 0: zankv.replay.v1.ImportState.checkpoints:type_name -> zankv.replay.v1.ImportState.CheckpointsEntry
 	2,  // 1: zankv.replay.v1.ImportBatch.from:type_name -> zankv.replay.v1.ImportCheckpoint
-	4,  // 2: zankv.replay.v1.ImportBatch.units:type_name -> zankv.replay.v1.ImportUnit
-	5,  // 3: zankv.replay.v1.ImportUnit.commands:type_name -> zankv.replay.v1.ImportCommand
-	2,  // 4: zankv.replay.v1.ImportResult.checkpoint:type_name -> zankv.replay.v1.ImportCheckpoint
-	2,  // 5: zankv.replay.v1.ImportState.CheckpointsEntry.value:type_name -> zankv.replay.v1.ImportCheckpoint
-	0,  // 6: zankv.replay.v1.Import.Read:input_type -> zankv.replay.v1.ImportRequest
-	0,  // 7: zankv.replay.v1.Import.Begin:input_type -> zankv.replay.v1.ImportRequest
-	0,  // 8: zankv.replay.v1.Import.Note:input_type -> zankv.replay.v1.ImportRequest
-	0,  // 9: zankv.replay.v1.Import.End:input_type -> zankv.replay.v1.ImportRequest
-	3,  // 10: zankv.replay.v1.Import.Apply:input_type -> zankv.replay.v1.ImportBatch
+	5,  // 2: zankv.replay.v1.ImportUnit.commands:type_name -> zankv.replay.v1.ImportCommand
+	2,  // 3: zankv.replay.v1.ImportResult.checkpoint:type_name -> zankv.replay.v1.ImportCheckpoint
+	2,  // 4: zankv.replay.v1.ImportState.CheckpointsEntry.value:type_name -> zankv.replay.v1.ImportCheckpoint
+	0,  // 5: zankv.replay.v1.Import.Read:input_type -> zankv.replay.v1.ImportRequest
+	0,  // 6: zankv.replay.v1.Import.Begin:input_type -> zankv.replay.v1.ImportRequest
+	0,  // 7: zankv.replay.v1.Import.Note:input_type -> zankv.replay.v1.ImportRequest
+	0,  // 8: zankv.replay.v1.Import.End:input_type -> zankv.replay.v1.ImportRequest
+	3,  // 9: zankv.replay.v1.Import.Apply:input_type -> zankv.replay.v1.ImportBatch
+	3,  // 10: zankv.replay.v1.Import.ApplyMany:input_type -> zankv.replay.v1.ImportBatch
 	1,  // 11: zankv.replay.v1.Import.Read:output_type -> zankv.replay.v1.ImportState
 	1,  // 12: zankv.replay.v1.Import.Begin:output_type -> zankv.replay.v1.ImportState
 	1,  // 13: zankv.replay.v1.Import.Note:output_type -> zankv.replay.v1.ImportState
 	1,  // 14: zankv.replay.v1.Import.End:output_type -> zankv.replay.v1.ImportState
 	6,  // 15: zankv.replay.v1.Import.Apply:output_type -> zankv.replay.v1.ImportResult
-	11, // [11:16] is the sub-list for method output_type
-	6,  // [6:11] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	6,  // 16: zankv.replay.v1.Import.ApplyMany:output_type -> zankv.replay.v1.ImportResult
+	11, // [11:17] is the sub-list for method output_type
+	5,  // [5:11] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_import_proto_init() }

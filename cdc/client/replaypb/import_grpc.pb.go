@@ -23,11 +23,12 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Import_Read_FullMethodName  = "/zankv.replay.v1.Import/Read"
-	Import_Begin_FullMethodName = "/zankv.replay.v1.Import/Begin"
-	Import_Note_FullMethodName  = "/zankv.replay.v1.Import/Note"
-	Import_End_FullMethodName   = "/zankv.replay.v1.Import/End"
-	Import_Apply_FullMethodName = "/zankv.replay.v1.Import/Apply"
+	Import_Read_FullMethodName      = "/zankv.replay.v1.Import/Read"
+	Import_Begin_FullMethodName     = "/zankv.replay.v1.Import/Begin"
+	Import_Note_FullMethodName      = "/zankv.replay.v1.Import/Note"
+	Import_End_FullMethodName       = "/zankv.replay.v1.Import/End"
+	Import_Apply_FullMethodName     = "/zankv.replay.v1.Import/Apply"
+	Import_ApplyMany_FullMethodName = "/zankv.replay.v1.Import/ApplyMany"
 )
 
 // ImportClient is the client API for Import service.
@@ -46,6 +47,10 @@ type ImportClient interface {
 	// Apply runs the first units of a batch, if the batch begins at the stored checkpoint. Their changes
 	// and the new checkpoint are one event.
 	Apply(ctx context.Context, in *ImportBatch, opts ...grpc.CallOption) (*ImportResult, error)
+	// ApplyMany runs all units of batches for one partition, in order, and answers after each event. So a
+	// batch may be sent before the one ahead of it is answered. The call ends at the first error, and after
+	// an answer whose checkpoint lies outside the batch. Releases up to 1.4.0 lack it.
+	ApplyMany(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ImportBatch, ImportResult], error)
 }
 
 type importClient struct {
@@ -106,6 +111,19 @@ func (c *importClient) Apply(ctx context.Context, in *ImportBatch, opts ...grpc.
 	return out, nil
 }
 
+func (c *importClient) ApplyMany(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ImportBatch, ImportResult], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Import_ServiceDesc.Streams[0], Import_ApplyMany_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ImportBatch, ImportResult]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Import_ApplyManyClient = grpc.BidiStreamingClient[ImportBatch, ImportResult]
+
 // ImportServer is the server API for Import service.
 // All implementations must embed UnimplementedImportServer
 // for forward compatibility.
@@ -122,6 +140,10 @@ type ImportServer interface {
 	// Apply runs the first units of a batch, if the batch begins at the stored checkpoint. Their changes
 	// and the new checkpoint are one event.
 	Apply(context.Context, *ImportBatch) (*ImportResult, error)
+	// ApplyMany runs all units of batches for one partition, in order, and answers after each event. So a
+	// batch may be sent before the one ahead of it is answered. The call ends at the first error, and after
+	// an answer whose checkpoint lies outside the batch. Releases up to 1.4.0 lack it.
+	ApplyMany(grpc.BidiStreamingServer[ImportBatch, ImportResult]) error
 	mustEmbedUnimplementedImportServer()
 }
 
@@ -146,6 +168,9 @@ func (UnimplementedImportServer) End(context.Context, *ImportRequest) (*ImportSt
 }
 func (UnimplementedImportServer) Apply(context.Context, *ImportBatch) (*ImportResult, error) {
 	return nil, status.Error(codes.Unimplemented, "method Apply not implemented")
+}
+func (UnimplementedImportServer) ApplyMany(grpc.BidiStreamingServer[ImportBatch, ImportResult]) error {
+	return status.Error(codes.Unimplemented, "method ApplyMany not implemented")
 }
 func (UnimplementedImportServer) mustEmbedUnimplementedImportServer() {}
 func (UnimplementedImportServer) testEmbeddedByValue()                {}
@@ -258,6 +283,13 @@ func _Import_Apply_Handler(srv interface{}, ctx context.Context, dec func(interf
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Import_ApplyMany_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(ImportServer).ApplyMany(&grpc.GenericServerStream[ImportBatch, ImportResult]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Import_ApplyManyServer = grpc.BidiStreamingServer[ImportBatch, ImportResult]
+
 // Import_ServiceDesc is the grpc.ServiceDesc for Import service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -286,6 +318,13 @@ var Import_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Import_Apply_Handler,
 		},
 	},
-	Streams:  []grpc.StreamDesc{},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "ApplyMany",
+			Handler:       _Import_ApplyMany_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+	},
 	Metadata: "import.proto",
 }

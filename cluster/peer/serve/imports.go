@@ -75,6 +75,22 @@ func (s importServer) after(ctx context.Context, r *replaypb.ImportRequest, chan
 
 // Apply implements the service.
 func (s importServer) Apply(ctx context.Context, pb *replaypb.ImportBatch) (*replaypb.ImportResult, error) {
+	in, err := s.decodeBatch(pb)
+	if err != nil {
+		return nil, err
+	}
+	var out partition.ImportResult
+	err = s.atLeader(pb.GetNamespace(), pb.GetPartition(), func(m partition.Import) (err error) {
+		out, err = m.Apply(ctx, in)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return importResultPB(out), nil
+}
+
+func (s importServer) decodeBatch(pb *replaypb.ImportBatch) (*partition.ImportBatch, error) {
 	if pb.GetSource() == "" || max(len(pb.GetSource()), len(pb.GetReplicationId())) > maxImportName {
 		return nil, s.invalid("want a source and a replication id of at most %d bytes", maxImportName)
 	}
@@ -87,37 +103,13 @@ func (s importServer) Apply(ctx context.Context, pb *replaypb.ImportBatch) (*rep
 	}
 	var ok bool
 	if in.Units, ok = importUnits(pb.GetUnits()); !ok {
-		return nil, s.invalid("a unit or a command is empty")
+		return nil, s.invalid("a unit or a command is empty or malformed")
 	}
-	var out partition.ImportResult
-	err := s.atLeader(pb.GetNamespace(), pb.GetPartition(), func(m partition.Import) (err error) {
-		out, err = m.Apply(ctx, in)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return &replaypb.ImportResult{Checkpoint: importCheckpointPB(out.Checkpoint), Resume: out.Resume}, nil
+	return in, nil
 }
 
-func importUnits(pb []*replaypb.ImportUnit) (units []partition.ImportUnit, ok bool) {
-	units = make([]partition.ImportUnit, len(pb))
-	lines := make([][][]byte, 0, len(pb))
-	for i, u := range pb {
-		first := len(lines)
-		for _, c := range u.GetCommands() {
-			if lines = append(lines, c.GetArgs()); len(c.GetArgs()) == 0 {
-				return nil, false
-			}
-		}
-		if len(lines) == first {
-			return nil, false
-		}
-		units[i] = partition.ImportUnit{
-			Offset: u.GetOffset(), Step: u.GetStep(), Time: u.GetTime(), Commands: lines[first:], Slots: u.GetSlots(),
-		}
-	}
-	return units, true
+func importResultPB(out partition.ImportResult) *replaypb.ImportResult {
+	return &replaypb.ImportResult{Checkpoint: importCheckpointPB(out.Checkpoint), Resume: out.Resume}
 }
 
 func importCheckpointPB(c store.ImportCheckpoint) *replaypb.ImportCheckpoint {

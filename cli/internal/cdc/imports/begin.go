@@ -114,7 +114,7 @@ func (im *importer) openShards(ctx context.Context, rec record) error {
 	im.reporter = &reporter{target: im.target, say: im.Say, record: record{
 		Import: health.Import{Source: im.Source.Address, Host: host}, Dir: im.dir.Path, Spools: im.dir.ID,
 	}}
-	all := &shared{im.target, limits, semaphore.NewWeighted(windowBytes), im.Say, im.reporter.report}
+	all := &shared{im.target, limits, semaphore.NewWeighted(windowBytes), im.Say, im.reporter.report, len(rec.Shards)}
 	for i, stored := range rec.Shards {
 		s := &shard{shared: all, master: source.NewMaster(&im.Source, stored.Shard), libraries: i == 0}
 		s.state.now = shardStatus{progress: stored.progress, fence: stored.Fence, heard: stored.Heard}

@@ -1,7 +1,7 @@
 // Package imports fills a namespace from a running Redis, whose replica it plays, and moves the writers over.
 // DESIGN.md has the reasons.
 //
-//	master ─PSYNC─▶ spool ─▶ dump or router ─▶ pipeline ─▶ a lane for each partition ─Apply─▶ leader
+//	master ─PSYNC─▶ spool ─▶ sweep or router ─▶ pipeline ─▶ a lane for each partition ─ApplyMany─▶ leader
 //
 // Invariants:
 //
@@ -13,7 +13,8 @@
 //  4. The namespace opens only after the source and its replicas refuse writes, and all their changes are applied,
 //     unless the operator asks otherwise. The commit point is the finished mark in the first partition. Before it, a
 //     failure lets the source take writes again.
-//  5. Memory is bounded by windowBytes for the commands under way, and by the largest key or transaction.
+//  5. Memory is bounded by windowBytes for the commands under way, by sortBytes for a dump, and by the
+//     largest key or transaction.
 //
 // All progress is in the cluster, so the process may die at any time. The spool only saves a full sync.
 package imports

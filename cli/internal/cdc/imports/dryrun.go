@@ -19,6 +19,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/command/rdb"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -275,7 +276,7 @@ func (d *dryRun) dump(ctx context.Context, master *source.Master, info source.In
 		return err
 	}
 	link.Close()
-	s, err := surveyDump(ctx, f.Name(), d.limits)
+	s, err := surveyDump(ctx, dumpFile{path: f.Name()}, d.limits, func(*rdb.Key) error { return nil })
 	if source.Final(err) {
 		d.add(Stops, "%v", err)
 		return nil

@@ -2,31 +2,32 @@ package imports
 
 import (
 	"cmp"
-	"context"
+	"sort"
 	"strings"
 	"sync"
 
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/client/replaypb"
-	"github.com/zankv/zankv/cli/internal/cdc/imports/source"
 	"github.com/zankv/zankv/cli/internal/failure"
 )
 
 // batchBytes closes a batch to further units.
 const batchBytes = 1 << 20
 
-// lane sends one shard's units to one partition, a batch at a time. It has a goroutine only while units wait.
+// lane sends one shard's units to one partition. It has a goroutine only while units wait.
 type lane struct {
 	pipeline *pipeline
 	to       partitionID
 
 	// The goroutine that feeds the pipeline owns these.
-	collected   []*replaypb.ImportUnit
+	collected   []unit
 	transaction int
 
 	// The sending goroutine owns these. checkpoint is nil until the partition has told it.
 	checkpoint *replaypb.ImportCheckpoint
 	resume     []byte
+	parts      []part // taken from the queue, and not yet applied
+	singly     bool   // a leader has run a release without ApplyMany
 
 	mu struct {
 		sync.Mutex
@@ -37,7 +38,7 @@ type lane struct {
 
 // part is a lane's share of a wave.
 type part struct {
-	units []*replaypb.ImportUnit
+	units []unit
 	wave  *wave
 }
 
@@ -52,39 +53,48 @@ func (l *lane) enqueue(w *wave) {
 	}
 }
 
-// take returns the queued parts. If there are none, the goroutine must end.
-func (l *lane) take() (parts []part) {
+// take moves the queue to parts. If mayEnd is set and it returns false, the goroutine must end.
+func (l *lane) take(mayEnd bool) (left bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	parts, l.mu.queue = l.mu.queue, nil
-	l.mu.sending = len(parts) > 0
-	return parts
+	l.parts, l.mu.queue = append(l.parts, l.mu.queue...), nil
+	l.mu.sending = len(l.parts) > 0 || !mayEnd
+	return len(l.parts) > 0
 }
 
 func (l *lane) drain() {
-	for parts := l.take(); len(parts) > 0; parts = l.take() {
-		for parts = l.dropApplied(parts); len(parts) > 0; parts = l.dropApplied(parts) {
-			if err := l.send(l.batch(parts)); err != nil {
-				l.pipeline.fail(err)
-			}
+	for l.take(true) {
+		if l.dropApplied(); len(l.parts) == 0 {
+			continue
+		}
+		if err := l.send(); err != nil {
+			l.pipeline.fail(err)
 		}
 	}
 }
 
 // dropApplied removes the units that the partition has, or all after a failure. It ends the parts without units.
-func (l *lane) dropApplied(parts []part) []part {
-	p := l.pipeline
-	for ; len(parts) > 0; parts = parts[1:] {
-		for first := &parts[0]; len(first.units) > 0 && p.ctx.Err() == nil; first.units = first.units[1:] {
-			u := first.units[0]
-			if compareCheckpoints(&replaypb.ImportCheckpoint{Copy: p.copy, Offset: u.Offset, Step: u.Step}, l.checkpoint) > 0 {
-				return parts
-			}
+func (l *lane) dropApplied() {
+	for ; len(l.parts) > 0; l.parts = l.parts[1:] {
+		first := &l.parts[0]
+		if first.units = l.after(first.units, l.checkpoint); len(first.units) > 0 && l.pipeline.ctx.Err() == nil {
+			return
 		}
-		parts[0].wave.parts.Done()
-		parts[0] = part{}
+		first.wave.parts.Done()
+		*first = part{}
 	}
-	return nil
+}
+
+// after returns the units that lie behind a checkpoint.
+func (l *lane) after(units []unit, at *replaypb.ImportCheckpoint) []unit {
+	return units[sort.Search(len(units), func(i int) bool {
+		return compareCheckpoints(l.checkpointAt(units[i], ""), at) > 0
+	}):]
+}
+
+// checkpointAt returns the partition's checkpoint after a unit of a batch with that replication id.
+func (l *lane) checkpointAt(u unit, id string) *replaypb.ImportCheckpoint {
+	return &replaypb.ImportCheckpoint{Copy: l.pipeline.copy, Offset: u.offset, Step: u.step, ReplicationId: id}
 }
 
 func compareCheckpoints(a, b *replaypb.ImportCheckpoint) int {
@@ -92,43 +102,56 @@ func compareCheckpoints(a, b *replaypb.ImportCheckpoint) int {
 		cmp.Compare(a.GetStep(), b.GetStep()))
 }
 
-// batch returns the next units.
-func (l *lane) batch(parts []part) (units []*replaypb.ImportUnit) {
+// unitsAfter returns the units of the batch that follows a checkpoint. full says that more are waiting.
+func (l *lane) unitsAfter(at *replaypb.ImportCheckpoint) (units []unit, full bool) {
+	l.take(false)
 	size := 0
-	for _, next := range parts {
-		for _, u := range next.units {
-			for _, c := range u.Commands {
-				size += source.Size(c.Args)
-			}
-			if size > batchBytes && len(units) > 0 {
-				return units
+	for _, next := range l.parts {
+		for _, u := range l.after(next.units, at) {
+			if size += len(u.wire) + unitOverhead; size > batchBytes && len(units) > 0 {
+				return units, true
 			}
 			units = append(units, u)
 		}
 	}
-	return units
+	return units, false
 }
 
-// send sends a batch, and learns the partition's checkpoint. If that isn't the expected one, nothing has run.
-func (l *lane) send(units []*replaypb.ImportUnit) error {
+func (l *lane) namespace() string { return database.Name(l.pipeline.target.namespace, l.to.database) }
+
+func (l *lane) batch(from *replaypb.ImportCheckpoint, resume []byte, units []unit) *replaypb.ImportBatch {
+	p, encoded := l.pipeline, make([][]byte, len(units))
+	for i := range units {
+		encoded[i] = units[i].wire
+	}
+	return &replaypb.ImportBatch{
+		Namespace: l.namespace(), Partition: l.to.number, Owner: p.target.owner, Source: p.name, From: from,
+		Copy: p.copy, ReplicationId: p.id(), Units: encoded, Resume: resume,
+	}
+}
+
+// send sends units until a call ends without an error, or with one that repeating can't cure.
+func (l *lane) send() error {
 	p := l.pipeline
-	batch := &replaypb.ImportBatch{
-		Namespace: database.Name(p.target.namespace, l.to.database), Partition: l.to.number, Owner: p.target.owner,
-		Source: p.name, From: l.checkpoint, Copy: p.copy, ReplicationId: p.id(), Units: units, Resume: l.resume,
+	err := p.target.repeat(p.ctx, l.to, func(c replaypb.ImportClient) error { return l.fly(p.ctx, c) })
+	// A partition has answered for all units before the one that it refuses.
+	if err != nil && len(l.parts) > 0 && strings.Contains(err.Error(), "can't be replayed") {
+		if first := l.parts[0].units[0]; first.step == 0 {
+			return &refusedUnit{err, l.to.database, first}
+		}
 	}
-	var result *replaypb.ImportResult
-	err := p.target.call(p.ctx, l.to, func(ctx context.Context, c replaypb.ImportClient) (err error) {
-		result, err = c.Apply(ctx, batch)
-		return err
-	})
-	if err != nil && units[0].Step == 0 && strings.Contains(err.Error(), "can't be replayed") {
-		return &refusedUnit{err, l.to.database, units[0]}
-	} else if err != nil {
-		return err
-	}
+	return err
+}
+
+// learn takes the partition's checkpoint from an answer. If that isn't the expected one, nothing has run.
+func (l *lane) learn(result *replaypb.ImportResult) {
+	p := l.pipeline
 	if compareCheckpoints(result.GetCheckpoint(), l.checkpoint) < 0 {
-		return failure.New(failure.Refused, "", "partition %s-%d has lost writes of the import", batch.Namespace, l.to.number)
+		p.fail(failure.New(failure.Refused, "", "partition %s-%d has lost writes of the import",
+			l.namespace(), l.to.number))
+		return
 	}
 	l.checkpoint, l.resume = result.GetCheckpoint(), result.GetResume()
-	return nil
+	p.target.trouble.Delete(l.to)
+	l.dropApplied()
 }

@@ -1,7 +1,6 @@
 package imports
 
 import (
-	"bytes"
 	"fmt"
 	"strconv"
 	"time"
@@ -19,6 +18,11 @@ const (
 	pieceBytes = 256 << 10
 )
 
+// firstStep lies above the steps of releases up to 1.4.0, which load a dump in the file's order. A
+// load that such a release has begun is so repeated from its FLUSHDB. The steps of a recopier, which
+// are microseconds since 1970, lie higher still.
+const firstStep = 1 << 40
+
 // loader turns a dump into commands. The same dump always gives the same ones. Nothing expires during an
 // import, so a key can get its expiry after its last piece.
 type loader struct {
@@ -29,16 +33,16 @@ type loader struct {
 }
 
 // load replaces what the shard has written before by the content of a dump.
-func (l *loader) load(path string, s *survey) error {
+func (l *loader) load(s *preparation) error {
 	p := l.router.pipeline
-	l.at = place{offset: l.done.Offset, step: 1, time: time.Now().UnixMilli()}
+	l.at = place{offset: l.done.Offset, step: firstStep, time: time.Now().UnixMilli()}
 	err := p.addToAll(p.target.marked(), l.at, l.router.slots, flushDB)
 	if l.at.step++; err == nil && l.router.libraries {
 		payload := rdb.AppendFunctions(nil, s.libraries)
 		err = p.addToAll([]int{0}, l.at, nil, []byte("FUNCTION"), []byte("RESTORE"), payload, []byte("FLUSH"))
 	}
 	if err == nil {
-		err = readDump(p.ctx, path, l.key, func([]byte) {})
+		err = s.each(p.ctx, l.beginKey, l.sendEncoded)
 	}
 	if err != nil {
 		return err
@@ -49,14 +53,6 @@ func (l *loader) load(path string, s *survey) error {
 
 // line is a command.
 type line [][]byte
-
-// with appends copies of arguments.
-func (l line) with(args ...[]byte) line {
-	for _, arg := range args {
-		l = append(l, bytes.Clone(arg))
-	}
-	return l
-}
 
 var (
 	nameSet, nameRestore      = []byte("SET"), []byte("RESTORE")
@@ -70,46 +66,51 @@ var (
 
 func number(n int64) []byte { return strconv.AppendInt(nil, n, 10) }
 
-func (l *loader) send(args line) error {
+func (l *loader) send(args line) error { return l.sendEncoded(appendCommand(nil, args)) }
+
+func (l *loader) sendEncoded(command []byte) error {
 	p := l.router.pipeline
 	l.at.step++
 	p.begin()
-	if _, err := p.add(l.to, l.at, args); err != nil || !p.full() {
+	if _, err := p.addEncoded(l.to, l.at, command); err != nil || !p.full() {
 		return err
 	}
 	return p.flush(l.done)
 }
 
-func (l *loader) key(k *rdb.Key) (err error) {
-	if k.Keyless {
-		return nil
-	}
+// beginKey chooses the partition for the commands that follow.
+func (l *loader) beginKey(database int, name []byte) error {
 	p := l.router.pipeline
-	if l.router.slots != nil && !l.router.slots.Has(store.Slot(k.Name)) {
+	if l.router.slots != nil && !l.router.slots.Has(store.Slot(name)) {
 		return source.SlotsMoved(p.name)
 	}
-	l.to = partitionID{int(k.Database), p.target.cut.PartitionOf(k.Name)}
-	name := bytes.Clone(k.Name)
+	l.to = partitionID{database, p.target.cut.PartitionOf(name)}
+	l.done.Keys++
+	return nil
+}
+
+// commandsOf passes the commands that create a key to send. Their arguments point into the key.
+func commandsOf(k *rdb.Key, send func(line) error) (err error) {
+	name := k.Name
 	switch k.Type {
 	case event.TypeString:
-		args := line{nameSet, name, bytes.Clone(k.String)}
+		args := line{nameSet, name, k.String}
 		if k.ExpireAt != 0 {
 			args = append(args, wordAt, number(k.ExpireAt))
 		}
-		err = l.send(args)
+		err = send(args)
 	case event.TypeJSON:
 		w := rdb.Begin(nil, k.Type, 0)
 		w.Value(k.Type, k.String)
-		err = l.send(line{nameRestore, name, number(0), w.End()})
+		err = send(line{nameRestore, name, number(0), w.End()})
 	case event.TypeStream:
-		err = l.stream(name, k.Stream)
+		err = streamCommands(name, k.Stream, send)
 	default:
-		err = l.collection(name, k)
+		err = collectionCommands(k, send)
 	}
 	if err == nil && k.ExpireAt != 0 && k.Type != event.TypeString {
-		err = l.send(line{nameExpire, name, number(k.ExpireAt)})
+		err = send(line{nameExpire, name, number(k.ExpireAt)})
 	}
-	l.done.Keys++
 	return err
 }
 
@@ -121,32 +122,33 @@ func cut(items int, size func(int) int) (n int) {
 	return n
 }
 
-func (l *loader) collection(name []byte, k *rdb.Key) (err error) {
+func collectionCommands(k *rdb.Key, send func(line) error) (err error) {
+	name := k.Name
 	for rest := k.Items; len(rest) > 0 && err == nil; {
 		piece := rest[:cut(len(rest), func(i int) int { return len(rest[i].Name) + len(rest[i].Value) })]
 		args := append(make(line, 0, 2+2*len(piece)), adders[k.Type], name)
 		for _, item := range piece {
 			switch k.Type {
 			case event.TypeHash:
-				args = args.with(item.Name, item.Value)
+				args = append(args, item.Name, item.Value)
 			case event.TypeZSet:
-				args = append(args, strconv.AppendFloat(nil, item.Score, 'g', -1, 64)).with(item.Name)
+				args = append(args, strconv.AppendFloat(nil, item.Score, 'g', -1, 64), item.Name)
 			default:
-				args = args.with(item.Name)
+				args = append(args, item.Name)
 			}
 		}
-		err, rest = l.send(args), rest[len(piece):]
+		err, rest = send(args), rest[len(piece):]
 		for _, item := range piece {
 			if k.Type == event.TypeHash && item.Score != 0 && err == nil {
-				err = l.send(line{nameHashField, name, number(int64(item.Score)), wordFields, number(1)}.with(item.Name))
+				err = send(line{nameHashField, name, number(int64(item.Score)), wordFields, number(1), item.Name})
 			}
 		}
 	}
 	return err
 }
 
-// stream loads a stream as rows of the store, so that its groups keep their times and counts.
-func (l *loader) stream(name []byte, s *rdb.Stream) (err error) {
+// streamCommands loads a stream as rows of the store, so that its groups keep their times and counts.
+func streamCommands(name []byte, s *rdb.Stream, send func(line) error) (err error) {
 	state, rows, ok := s.Rows()
 	if !ok {
 		return fmt.Errorf("stream %.60q has two groups or consumers of one name", name)
@@ -159,7 +161,7 @@ func (l *loader) stream(name []byte, s *rdb.Stream) (err error) {
 			w.String(row.Sub)
 			w.String(row.Value)
 		}
-		err, sent = l.send(line{nameRestore, name, number(0), w.End()}), sent+len(piece)
+		err, sent = send(line{nameRestore, name, number(0), w.End()}), sent+len(piece)
 	}
 	return err
 }

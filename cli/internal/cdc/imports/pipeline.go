@@ -8,7 +8,6 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/zankv/zankv/cdc/base/database"
-	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/cdc/imports/source"
 )
 
@@ -17,8 +16,8 @@ const (
 	windowBytes = 16 << 20
 	// waveBytes is the size at which commands are handed to the lanes, if the source has more at hand.
 	waveBytes = 256 << 10
-	// unitOverhead is the memory of a unit beyond its arguments.
-	unitOverhead = 256
+	// unitOverhead is the memory of a unit beyond its commands.
+	unitOverhead = 96
 )
 
 // wave is the commands that were handed to the lanes together.
@@ -87,7 +86,12 @@ func (p *pipeline) begin() { p.transaction++ }
 type place struct{ offset, step, time int64 }
 
 // add adds a command for one partition. Its place must be above those of the partition's earlier commands.
-func (p *pipeline) add(to partitionID, at place, args [][]byte) (*replaypb.ImportUnit, error) {
+func (p *pipeline) add(to partitionID, at place, args [][]byte) (*unit, error) {
+	return p.addEncoded(to, at, appendCommand(nil, args))
+}
+
+// addEncoded is add for the result of appendCommand, which it copies. The unit is valid until the next call.
+func (p *pipeline) addEncoded(to partitionID, at place, command []byte) (*unit, error) {
 	if !p.opened[to.database] {
 		if err := p.target.open(p.ctx, to.database); err != nil {
 			return nil, err
@@ -103,29 +107,15 @@ func (p *pipeline) add(to partitionID, at place, args [][]byte) (*replaypb.Impor
 		p.touched = append(p.touched, l)
 	}
 	if len(l.collected) == 0 || l.transaction != p.transaction {
-		l.collected, l.transaction = append(l.collected, newUnit(args)), p.transaction
-	} else {
-		last := l.collected[len(l.collected)-1]
-		last.Commands = append(last.Commands, &replaypb.ImportCommand{Args: args})
+		l.collected, l.transaction = append(l.collected, unit{}), p.transaction
 	}
-	u := l.collected[len(l.collected)-1]
-	u.Offset, u.Step, u.Time = at.offset, at.step, at.time
+	u := &l.collected[len(l.collected)-1]
+	u.add(at, command)
 	if p.next.bytes == 0 {
 		p.next.arrived = time.UnixMilli(at.time)
 	}
-	p.next.bytes += int64(source.Size(args) + unitOverhead)
+	p.next.bytes += int64(len(command) + unitOverhead)
 	return u, nil
-}
-
-// newUnit makes a unit with one command, in one allocation.
-func newUnit(args [][]byte) *replaypb.ImportUnit {
-	all := new(struct {
-		unit     replaypb.ImportUnit
-		commands [1]*replaypb.ImportCommand
-		first    replaypb.ImportCommand
-	})
-	all.first.Args, all.commands[0], all.unit.Commands = args, &all.first, all.commands[:]
-	return &all.unit
 }
 
 // addToAll adds a command as a unit of its own for each partition of some databases. slots limits a FLUSHDB.
@@ -137,7 +127,7 @@ func (p *pipeline) addToAll(databases []int, at place, slots source.Slots, args 
 		if err != nil {
 			return err
 		}
-		u.Slots = slots
+		u.limitTo(slots)
 	}
 	return nil
 }

@@ -110,7 +110,9 @@ func (c *recopier) load(r *router, at progress) (err error) {
 		}
 		l.to = partitionID{int(k.Database), r.pipeline.target.cut.PartitionOf(k.Name)}
 		if err = l.send(line{[]byte("DEL"), k.Name}); err == nil && k.Type != 0 {
-			err = l.key(k)
+			if err = l.beginKey(int(k.Database), k.Name); err == nil {
+				err = commandsOf(k, l.send)
+			}
 		}
 	}
 	loaded := func(k staleKey) bool { return !c.stale.has[keyID{k.Database, string(k.Name)}] }

@@ -28,6 +28,7 @@ type shared struct {
 	say    func(string)
 	// report stores the record.
 	report func(context.Context) error
+	shards int // their number, which never changes during an import
 }
 
 // shard follows one master. One goroutine takes the master's bytes into the spool, and another one applies them.
@@ -58,7 +59,7 @@ func (s *shard) run(ctx context.Context) error {
 		}
 	}()
 	if s.spoolContinues() {
-		s.startApplying(ctx, fail)
+		s.startApplying(ctx, fail, nil)
 	} else if err := s.spool.Clear(); err != nil {
 		return err
 	}
@@ -95,12 +96,13 @@ func (s *shard) receive(ctx context.Context, fail func(error)) (err error) {
 	s.current.Store(link)
 	head, _ := s.spool.State()
 	at := s.state.get().progress
+	var early *preparation
 	switch {
 	case link.Full:
 		if max(head.Copy, at.Copy) != 0 {
 			s.say(link.Address + " can't continue its stream where the import is: starting over with a full sync")
 		}
-		err = s.receiveDump(link, max(time.Now().UnixMicro(), head.Copy+1, at.Copy+1))
+		early, err = s.receiveDump(ctx, link, max(time.Now().UnixMicro(), head.Copy+1, at.Copy+1))
 	case head.Copy == 0:
 		err = s.spool.Begin(spool.Head{Copy: at.Copy, ID: link.ID, Base: link.Offset})
 	case head.ID != link.ID:
@@ -113,7 +115,7 @@ func (s *shard) receive(ctx context.Context, fail func(error)) (err error) {
 		s.say(fmt.Sprintf("continuing at offset %d of %s, by a partial resync", link.Offset, link.Address))
 	}
 	if link.Full || head.Copy == 0 {
-		s.startApplying(ctx, fail)
+		s.startApplying(ctx, fail, early)
 	}
 	return link.ReceiveStream(s.spool.Append)
 }
@@ -164,32 +166,36 @@ func (s *shard) sync(ctx context.Context) (*source.Link, error) {
 }
 
 // receiveDump replaces the spool's content by the dump of a full sync. Until that has arrived, the
-// namespace's copy stays valid.
-func (s *shard) receiveDump(link *source.Link, copyNumber int64) error {
+// namespace's copy stays valid. The dump is prepared while it arrives, and the caller must end that.
+func (s *shard) receiveDump(ctx context.Context, link *source.Link, copyNumber int64) (*preparation, error) {
 	s.stop()
 	s.state.received.Store(0)
 	s.state.update(func(now *shardStatus) { now.replacing, now.oldest = true, time.Time{} })
 	defer s.state.update(func(now *shardStatus) { now.replacing = false })
 	if err := s.spool.Clear(); err != nil {
-		return err
+		return nil, err
 	}
 	f, err := private.Create(s.spool.DumpPath())
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := link.ReceiveDump(io.MultiWriter(f, &s.state.received)); err != nil {
-		_ = f.Close()
-		return err
+	arrived := make(chan struct{})
+	early := s.prepare(ctx, arrived)
+	if err = cmp.Or(link.ReceiveDump(io.MultiWriter(f, &s.state.received)), f.Close()); err == nil {
+		close(arrived)
+		s.state.abandon(link.ID)
+		err = s.spool.Begin(spool.Head{Copy: copyNumber, ID: link.ID, Base: link.Offset})
 	}
-	if err := f.Close(); err != nil {
-		return err
+	if err != nil {
+		early.end()
+		return nil, err
 	}
-	s.state.abandon(link.ID)
-	return s.spool.Begin(spool.Head{Copy: copyNumber, ID: link.ID, Base: link.Offset})
+	return early, nil
 }
 
-// startApplying applies the spool on another goroutine, whose error goes to fail.
-func (s *shard) startApplying(ctx context.Context, fail func(error)) {
+// startApplying applies the spool on another goroutine, whose error goes to fail. That goroutine takes
+// over early, which is the preparation of the spool's dump or nil.
+func (s *shard) startApplying(ctx context.Context, fail func(error), early *preparation) {
 	ctx, cancel := context.WithCancel(ctx)
 	over := make(chan struct{})
 	s.stop = func() {
@@ -198,8 +204,9 @@ func (s *shard) startApplying(ctx context.Context, fail func(error)) {
 	}
 	go func() {
 		defer close(over)
-		for ctx.Err() == nil {
-			err := s.apply(ctx)
+		defer early.end()
+		for dump := early; ctx.Err() == nil; dump = nil {
+			err := s.apply(ctx, dump)
 			if refused, ok := errors.AsType[*refusedUnit](err); ok {
 				err = s.noteRefused(ctx, refused)
 			}
@@ -210,18 +217,21 @@ func (s *shard) startApplying(ctx context.Context, fail func(error)) {
 	}()
 }
 
-// apply loads the spool's dump unless that is done, and then follows its stream.
-func (s *shard) apply(ctx context.Context) error {
+// apply loads the spool's dump unless that is done, and then follows its stream. If dump is nil, it
+// prepares the dump itself.
+func (s *shard) apply(ctx context.Context, dump *preparation) error {
 	head, _ := s.spool.State()
 	at := s.state.get().progress
-	var dump survey
 	if at.Copy != head.Copy || !at.Loaded {
 		if at.Copy != head.Copy {
 			at.Stale = nil
 		}
 		at = progress{Copy: head.Copy, ID: head.ID, Offset: head.Base, Stale: at.Stale}
-		var err error
-		if dump, err = s.beginCopy(ctx, at); err != nil {
+		if dump == nil {
+			dump = s.prepare(ctx, nil)
+		}
+		defer dump.end()
+		if err := s.beginCopy(ctx, at, dump); err != nil {
 			return err
 		}
 	}
@@ -234,7 +244,7 @@ func (s *shard) apply(ctx context.Context) error {
 	return p.run(ctx, &s.state, func() error {
 		if !at.Loaded {
 			l := loader{router: r, done: at}
-			if err := l.load(s.spool.DumpPath(), &dump); err != nil {
+			if err := l.load(dump); err != nil {
 				return err
 			}
 			at = l.done
@@ -249,24 +259,24 @@ func (s *shard) apply(ctx context.Context) error {
 var errDump = errors.New("nothing of it was loaded")
 
 // beginCopy checks the dump, and stores the new copy in the record before any partition learns of it.
-func (s *shard) beginCopy(ctx context.Context, at progress) (survey, error) {
+func (s *shard) beginCopy(ctx context.Context, at progress, dump *preparation) error {
 	s.state.applied(at)
-	dump, err := surveyDump(ctx, s.spool.DumpPath(), s.limits)
-	if refused := dump.refused.String(); err == nil && refused != "" {
+	err := dump.wait(ctx)
+	if err == nil && dump.refused.String() != "" {
 		err = failure.New(failure.Refused, "remove these keys or raise the limits, and repeat the command",
-			"the dump of %s has data that ZanKV can't store: %s", s.master.Address(), refused)
+			"the dump of %s has data that ZanKV can't store: %s", s.master.Address(), dump.refused.String())
 	}
 	if source.Final(err) {
-		return dump, fmt.Errorf("%w; %w", err, errDump)
+		return fmt.Errorf("%w; %w", err, errDump)
 	}
 	if err != nil {
-		return dump, err
+		return err
 	}
 	if dropped := dump.dropped.String(); dropped != "" {
 		s.say("not imported: " + dropped)
 	}
 	s.state.update(func(now *shardStatus) { now.dumpKeys = dump.keys })
-	return dump, s.report(ctx)
+	return s.report(ctx)
 }
 
 // watch asks the master for its state regularly. It returns when ctx ends, or slots move.

@@ -9,7 +9,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/base/wait"
-	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cluster/command"
 )
@@ -111,15 +110,19 @@ func (s *shard) keysOf(ctx context.Context, w *write) (ids []keyID, err error) {
 type refusedUnit struct {
 	error
 	database int
-	unit     *replaypb.ImportUnit
+	unit     unit
 }
 
 // noteRefused makes the keys of a refused unit stale from the applied progress on. It stores that first: once the
 // partition's checkpoint has passed the unit, no later run would notice it.
 func (s *shard) noteRefused(ctx context.Context, r *refusedUnit) error {
+	u, err := r.unit.decode()
+	if err != nil {
+		return err
+	}
 	at := s.state.get().progress
 	stale, problem := newStaleKeys(at.Stale), r.Error()
-	for _, c := range r.unit.GetCommands() {
+	for _, c := range u.GetCommands() {
 		if err := s.leaveOut(ctx, &stale, &write{database: r.database, args: c.GetArgs()}, problem); err != nil {
 			return err
 		}

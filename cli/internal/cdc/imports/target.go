@@ -26,7 +26,7 @@ import (
 )
 
 const (
-	// callWithin bounds one attempt of a call.
+	// callWithin bounds the wait for an answer.
 	callWithin = 20 * time.Second
 	// unknownFor is how long a node may not know a new database.
 	unknownFor = 10 * time.Second
@@ -78,13 +78,20 @@ func findTarget(ctx context.Context, cluster *client.Cluster, namespace string) 
 
 // call calls a partition's leader until it answers or refuses, or ctx ends.
 func (t *target) call(ctx context.Context, p partitionID, do func(context.Context, replaypb.ImportClient) error) error {
+	return t.repeat(ctx, p, func(c replaypb.ImportClient) error {
+		ctx, cancel := context.WithTimeout(ctx, callWithin)
+		defer cancel()
+		return do(ctx, c)
+	})
+}
+
+// repeat is call for a function that has its own deadline.
+func (t *target) repeat(ctx context.Context, p partitionID, do func(replaypb.ImportClient) error) error {
 	name := database.Name(t.namespace, p.database)
 	defer t.trouble.Delete(p)
 	for began := time.Now(); ; {
 		err := t.cluster.AtLeader(ctx, name, p.number, func(conn *grpc.ClientConn) error {
-			ctx, cancel := context.WithTimeout(ctx, callWithin)
-			defer cancel()
-			return do(ctx, replaypb.NewImportClient(conn))
+			return do(replaypb.NewImportClient(conn))
 		})
 		if err == nil {
 			return nil

@@ -64,11 +64,12 @@ var grpcRules = access.Table{
 	"/zankv.replay.v1.Profiles/Note":        notes,
 	"/zankv.replay.v1.Profiles/Merge":       merges,
 
-	"/zankv.replay.v1.Import/Read":  reads,
-	"/zankv.replay.v1.Import/Begin": beginsImport,
-	"/zankv.replay.v1.Import/End":   beginsImport,
-	"/zankv.replay.v1.Import/Note":  imports,
-	"/zankv.replay.v1.Import/Apply": imports,
+	"/zankv.replay.v1.Import/Read":      reads,
+	"/zankv.replay.v1.Import/Begin":     beginsImport,
+	"/zankv.replay.v1.Import/End":       beginsImport,
+	"/zankv.replay.v1.Import/Note":      imports,
+	"/zankv.replay.v1.Import/Apply":     imports,
+	"/zankv.replay.v1.Import/ApplyMany": imports,
 
 	"/zankv.compare.v1.Compare/Digests":   reads,
 	"/zankv.compare.v1.Compare/Keys":      reads,

@@ -4,7 +4,8 @@
 // A spool is a directory:
 //
 //	head.json        the Head; without it the spool is empty
-//	dump.rdb         the dump, until it is loaded
+//	copy.rdb         the dump, until it is loaded
+//	sorting/         temporary files of the importer
 //	OFFSET.stream    a segment of the stream, named by the number of bytes before it
 //
 // A segment is a sequence of chunks. The numbers are little-endian.
@@ -40,6 +41,9 @@ const (
 	segmentBytes = 16 << 20
 	headName     = "head.json"
 	segmentEnd   = ".stream"
+	// Releases up to 1.4.0 load a dump in another order. With this name they fail, where they would
+	// otherwise skip keys that a partition lacks.
+	dumpName, earlierDumpName = "copy.rdb", "dump.rdb"
 )
 
 // Head describes the content of a spool.
@@ -87,6 +91,10 @@ func Open(dir string) (*Spool, error) {
 }
 
 func (s *Spool) recover() error {
+	err := os.Rename(filepath.Join(s.dir, earlierDumpName), s.DumpPath())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
 	entries, err := os.ReadDir(s.dir)
 	for _, e := range entries {
 		if name, ok := strings.CutSuffix(e.Name(), segmentEnd); ok {
@@ -121,7 +129,10 @@ func (s *Spool) segment(first int64) string {
 }
 
 // DumpPath returns the place of the dump. Write it between Clear and Begin.
-func (s *Spool) DumpPath() string { return filepath.Join(s.dir, "dump.rdb") }
+func (s *Spool) DumpPath() string { return filepath.Join(s.dir, dumpName) }
+
+// SortingPath returns the name of a directory for temporary files. Clear removes it.
+func (s *Spool) SortingPath() string { return filepath.Join(s.dir, "sorting") }
 
 // Close closes the last segment.
 func (s *Spool) Close() {

@@ -110,3 +110,17 @@ func TestDirKeepsOnlyItsContent(t *testing.T) {
 		t.Error("content from before the machine's start is kept")
 	}
 }
+
+// A dump that release 1.4.0 has left is found, and that release finds none of this one.
+func TestDumpOfAnEarlierRelease(t *testing.T) {
+	dir := t.TempDir()
+	must(t, open(t, dir).Begin(Head{Copy: 1}))
+	earlier := filepath.Join(dir, "dump.rdb")
+	must(t, os.WriteFile(earlier, []byte("REDIS"), 0o600))
+	if got, err := os.ReadFile(open(t, dir).DumpPath()); string(got) != "REDIS" {
+		t.Errorf("got %q and %v", got, err)
+	}
+	if _, err := os.Stat(earlier); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("%s: %v, want it gone", earlier, err)
+	}
+}
