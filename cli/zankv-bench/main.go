@@ -46,6 +46,10 @@ func app() *cli.App {
 			dir,
 			&cli.StringFlag{Name: "only",
 				Usage: "`SECTIONS` to run, with those that they depend on, separated by commas: " + strings.Join(bench.Sections(), ", ")},
+			&cli.StringFlag{Name: "paths",
+				Usage: "`PATHS` that the bulk sections measure, separated by commas: " + strings.Join(bench.Paths(), ", ")},
+			&cli.StringFlag{Name: "base",
+				Usage: "`DIRECTORY` with the programs of another build, which the bulk sections measure, too"},
 			&cli.IntFlag{Name: "rounds", Value: 3, Usage: "`NUMBER` of times to measure everything"},
 			&cli.DurationFlag{Name: "each", Value: 2 * time.Second, Usage: "run each load for this `TIME`"},
 			&cli.IntFlag{Name: "keys", Value: 1_000_000, Usage: "`NUMBER` of keys to fill the stores with"},
@@ -77,10 +81,13 @@ func run(c *cli.Context) error {
 	o := bench.Options{
 		Zankv: c.String("zankv"), ZankvCDC: c.String("zankv-cdc"), RedisServer: c.String("redis-server"), RedisBenchmark: c.String("redis-benchmark"),
 		Self: self, Dir: c.String("dir"), Rounds: c.Int("rounds"), Each: c.Duration("each"), Keys: c.Int("keys"),
-		Valkey: c.String("valkey"), Kvrocks: c.String("kvrocks"), Progress: os.Stderr,
+		Valkey: c.String("valkey"), Kvrocks: c.String("kvrocks"), Base: c.String("base"), Progress: os.Stderr,
 	}
 	if only := c.String("only"); only != "" {
 		o.Only = strings.Split(only, ",")
+	}
+	if paths := c.String("paths"); paths != "" {
+		o.Paths = strings.Split(paths, ",")
 	}
 	if c.Bool("quick") {
 		o.Quick()

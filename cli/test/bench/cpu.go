@@ -10,7 +10,8 @@ import (
 	"github.com/zankv/zankv/cdc/base/wait"
 )
 
-// processorTime returns the seconds that the nodes have used so far.
+// processorTime returns the seconds that processes have used so far. It includes their ended
+// children, such as the one in which Redis writes a dump.
 func processorTime(pids ...int) (seconds float64, err error) {
 	const ticksPerSecond = 100 // USER_HZ is the same on all of Linux's common platforms
 	for _, pid := range pids {
@@ -19,14 +20,14 @@ func processorTime(pids ...int) (seconds float64, err error) {
 			return 0, fmt.Errorf("processor time: %w", err)
 		}
 		_, fields, _ := strings.Cut(string(b), ") ") // the name before it may have spaces
-		var user, system float64
-		if f := strings.Fields(fields); len(f) > 12 {
-			_, err = fmt.Sscan(f[11]+" "+f[12], &user, &system)
+		var user, system, childUser, childSystem float64
+		if f := strings.Fields(fields); len(f) > 14 {
+			_, err = fmt.Sscan(strings.Join(f[11:15], " "), &user, &system, &childUser, &childSystem)
 		}
 		if err != nil {
 			return 0, fmt.Errorf("processor time of process %d: %w", pid, err)
 		}
-		seconds += (user + system) / ticksPerSecond
+		seconds += (user + system + childUser + childSystem) / ticksPerSecond
 	}
 	return seconds, nil
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"time"
 
@@ -206,24 +205,16 @@ func (s *farScene) lagAtHalfLoad(ctx context.Context, source, target *farServer)
 }
 
 // playValkey measures how fast a replica of Valkey catches up from its primary's backlog.
-func playValkey(ctx context.Context, s *farScene) (Samples, error) {
-	const port = "6379" // each site has its own network
+func playValkey(ctx context.Context, s *farScene) (_ Samples, err error) {
 	var servers [2]*farServer
-	for site, end := range s.line.Ends {
-		dir, err := os.MkdirTemp(s.dir, "valkey-")
-		if err != nil {
+	settings := append([]string{"--repl-backlog-size", "2gb"}, syncEachWrite...)
+	for site := range servers {
+		if servers[site], err = s.startRedis(ctx, site, s.o.valkey("server"), settings...); err != nil {
 			return nil, err
 		}
-		p := s.process(site, s.o.valkey("server"), append([]string{
-			"--bind", end.Address, "--protected-mode", "no", "--dir", dir, "--save", "", "--repl-backlog-size", "2gb",
-			"--repl-diskless-sync-delay", "0", "--client-output-buffer-limit", "replica 0 0 0",
-		}, syncEachWrite...)...)
-		if err := p.StartUntil(ctx, "Ready to accept connections"); err != nil {
-			return nil, err
-		}
-		servers[site] = &farServer{Process: p, site: site, end: end, redis: net.JoinHostPort(end.Address, port)}
 	}
 	primary, replica := servers[0], servers[1]
+	_, port, _ := net.SplitHostPort(primary.redis)
 	c := replica.client()
 	defer c.Close()
 	follow := func(port string) error { return c.Do(ctx, "REPLICAOF", primary.end.Address, port).Err() }

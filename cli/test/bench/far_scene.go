@@ -16,6 +16,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
 )
@@ -29,14 +30,18 @@ var (
 
 // farLine is the line between two sites. Each measurement starts its own programs there.
 type farLine struct {
-	o      *Options
-	line   *processes.Line
-	scenes int
+	o *Options
+	// loopback puts both sites on this machine's loopback, which needs no root.
+	loopback bool
+	line     *processes.Line
 }
 
-func (f *farLine) Name() string { return "two sites with a line between them" }
+func (f *farLine) Name() string { return "two sites" }
 
 func (f *farLine) Check() error {
+	if f.loopback {
+		return built(f.o.Zankv, f.o.ZankvCDC)
+	}
 	return errors.Join(processes.CheckLine(), built(f.o.Zankv, f.o.ZankvCDC))
 }
 
@@ -45,7 +50,9 @@ func (f *farLine) Version(ctx context.Context) (string, error) { return version(
 
 // Start implements System.
 func (f *farLine) Start(context.Context) (err error) {
-	f.line, err = processes.NewLine(0)
+	if f.line = processes.NoLine(); !f.loopback {
+		f.line, err = processes.NewLine(0)
+	}
 	return err
 }
 
@@ -61,31 +68,39 @@ var valueSizes = []int{200, 4096}
 
 // farScene is one measurement: the programs at both sites, and a load of values of one size.
 type farScene struct {
-	*farLine
+	o          *Options
+	line       *processes.Line
 	name, dir  string
 	size, keys int // keys is the number of keys in one load
 	written    int
 	started    []*processes.Process
+	// partitions and replicas are those of each cluster; 0 means one.
+	partitions, replicas int
+}
+
+// newScene returns an empty scene for the programs that o names. The caller must end it.
+func (f *farLine) newScene(o *Options) (*farScene, error) {
+	dir, err := os.MkdirTemp(f.o.Dir, "scene")
+	if err != nil {
+		return nil, err
+	}
+	return &farScene{o: o, line: f.line, name: filepath.Base(dir), dir: dir}, nil
 }
 
 // measurement returns a measurement that plays a scene on a line. The names of its samples get the prefix name.
 func (f *farLine) measurement(name string, size int, q processes.Quality,
 	play func(context.Context, *farScene) (Samples, error)) Measurement {
 	return Measurement{Name: name, Turn: turnFar, Run: func(ctx context.Context) (Samples, error) {
-		f.scenes++
-		s := &farScene{farLine: f, name: "far" + strconv.Itoa(f.scenes), size: size}
-		s.keys = f.o.Keys * 110 / (size + 240) // about 110 MB of events by default
-		s.dir = filepath.Join(f.o.Dir, s.name)
-		if err := os.Mkdir(s.dir, 0o700); err != nil {
+		s, err := f.newScene(f.o)
+		if err != nil {
 			return nil, err
 		}
+		s.size, s.keys = size, f.o.Keys*110/(size+240) // about 110 MB of events by default
 		defer s.end()
 		f.line.Set(q)
 		samples, err := play(ctx, s)
 		named := Samples{}
-		for sample, value := range samples {
-			named[name+"."+sample] = value
-		}
+		named.addBelow(name, samples)
 		return named, err
 	}}
 }
@@ -105,7 +120,7 @@ func (s *farScene) process(site int, path string, args ...string) *processes.Pro
 	return p
 }
 
-// farServer is a cluster of one node, or a Valkey.
+// farServer is a cluster in one process, or another store.
 type farServer struct {
 	*processes.Process
 	site              int
@@ -114,13 +129,14 @@ type farServer struct {
 	redis, grpc, etcd string
 }
 
-// startCluster starts a cluster with one partition at a site.
-func (s *farScene) startCluster(ctx context.Context, site int) (*farServer, error) {
+// startCluster starts a cluster in one process at a site, with more flags for zankv local.
+func (s *farScene) startCluster(ctx context.Context, site int, flags ...string) (*farServer, error) {
 	id, end := s.name+"-"+strconv.Itoa(site), s.line.Ends[site]
 	dir := filepath.Join(s.dir, id)
 	c, err := processes.NewLocal(processes.LocalOptions{
-		Zankv: s.o.Zankv, Dir: dir, LogFile: dir + ".log", Nodes: 1, Replicas: 1, Partitions: 1,
-		Flags: []string{"--cluster-id", id, "--host", end.Address},
+		Zankv: s.o.Zankv, Dir: dir, LogFile: dir + ".log",
+		Nodes: max(1, s.replicas), Replicas: max(1, s.replicas), Partitions: max(1, s.partitions),
+		Flags: append([]string{"--cluster-id", id, "--host", end.Address}, flags...),
 	})
 	if err != nil {
 		return nil, err
@@ -131,6 +147,25 @@ func (s *farScene) startCluster(ctx context.Context, site int) (*farServer, erro
 		Process: c.Process, site: site, end: end, id: id,
 		redis: at(processes.NamespacePort), grpc: at(processes.GRPCPort), etcd: c.Addr(processes.EtcdPort, 0),
 	}, within(ctx, startLimit, c.Start)
+}
+
+// startRedis starts redis-server or valkey-server at a site. It saves nothing unless args say so.
+func (s *farScene) startRedis(ctx context.Context, site int, program string, args ...string) (*farServer, error) {
+	dir, err := os.MkdirTemp(s.dir, "redis-")
+	if err != nil {
+		return nil, err
+	}
+	free, err := freeport.Range(1)
+	if err != nil {
+		return nil, err
+	}
+	end, port := s.line.Ends[site], strconv.Itoa(free)
+	p := s.process(site, program, append([]string{
+		"--bind", end.Address, "--port", port, "--protected-mode", "no", "--dir", dir, "--save", "",
+		"--repl-diskless-sync-delay", "0", "--client-output-buffer-limit", "replica 0 0 0",
+	}, args...)...)
+	server := &farServer{Process: p, site: site, end: end, redis: net.JoinHostPort(end.Address, port)}
+	return server, p.StartUntil(ctx, "Ready to accept connections")
 }
 
 // client connects from the server's own site.

@@ -70,20 +70,15 @@ func (l *link) mark(ctx context.Context) ([]string, error) {
 
 // await returns when the target has all these keys.
 func (l *link) await(ctx context.Context, keys []string) error {
-	return l.until(ctx, int64(len(keys)), func(c *redis.Client) *redis.IntCmd { return c.Exists(ctx, keys...) })
-}
-
-// until counts keys in the target until it has this many.
-func (l *link) until(ctx context.Context, want int64, count func(*redis.Client) *redis.IntCmd) error {
 	c := l.reader()
 	defer c.Close()
 	for {
-		n, err := count(c).Result()
-		if err == nil && n == want {
+		n, err := c.Exists(ctx, keys...).Result()
+		if err == nil && n == int64(len(keys)) {
 			return nil
 		}
 		if err := errors.Join(err, l.alive(), wait.For(ctx, 10*time.Millisecond)); err != nil {
-			return fmt.Errorf("%s has %d of %d keys: %w\n%s", l.target.name, n, want, err, l.sender.LogTail())
+			return fmt.Errorf("%s has %d of %d keys: %w\n%s", l.target.name, n, len(keys), err, l.sender.LogTail())
 		}
 	}
 }
@@ -98,15 +93,4 @@ func (l *link) settle(ctx context.Context) error {
 		return err
 	}
 	return rested(ctx, l.source.p.PID(), l.target.p.PID())
-}
-
-// awaitAll returns the number of the source's keys when the target has as many.
-func (l *link) awaitAll(ctx context.Context) (int64, error) {
-	source := redis.NewClient(&redis.Options{Addr: l.source.addr(), MaxRetries: -1})
-	defer source.Close()
-	want, err := source.DBSize(ctx).Result()
-	if err != nil {
-		return 0, err
-	}
-	return want, l.until(ctx, want, func(c *redis.Client) *redis.IntCmd { return c.DBSize(ctx) })
 }

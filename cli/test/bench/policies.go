@@ -64,6 +64,8 @@ const (
 	keptKeys = 20_000
 	// longestRemoval keeps the measurement of writers within measureLimit.
 	longestRemoval = 7 * time.Minute
+	// keysPerMSET and smallValue make ten million keys quick to write.
+	keysPerMSET, smallValue = 2000, 16
 )
 
 // write writes the keys of a table, with one expiry.

@@ -25,6 +25,11 @@ type Options struct {
 	Valkey string
 	// Kvrocks is the path of kvrocks. If it is empty, the same holds as for Valkey.
 	Kvrocks string
+	// Base is a directory with the programs of another build. If it is set, the bulk sections
+	// measure that build, too.
+	Base string
+	// Paths names the paths that the bulk sections measure. If it is empty, they measure all.
+	Paths []string
 	// Dir is the parent of the run's directory. It must be on the disk to measure.
 	Dir string
 	// Only names the sections to run. The disk section and the sections that they need are added.
@@ -65,7 +70,7 @@ func Run(ctx context.Context, o Options) (rep Report, err error) {
 		o.Only = append(slices.Clone(o.Only), diskName)
 	}
 	sections, err := choose(allSections(&o), o.Only)
-	if err != nil {
+	if err = errors.Join(err, checkPaths(o.Paths)); err != nil {
 		return Report{}, err
 	}
 	leaveOut := func(need string, missing bool, names ...string) {
@@ -77,9 +82,9 @@ func Run(ctx context.Context, o Options) (rep Report, err error) {
 	leaveOut("Valkey", o.Valkey == "", durableName, durableTypesName, farLinkName, growthName, zonesName, headlineName)
 	leaveOut("Kvrocks", o.Kvrocks == "",
 		largeName, largeMemoryName, sustainedName, coldName, fastName, volumeName, headlineName)
-	leaveOut("root, FUSE or loop devices", volume.Check() != nil, volumeName)
+	leaveOut("root, FUSE or loop devices", volume.Check() != nil, volumeName, bulkVolumeName)
 	leaveOut("root or /dev/net/tun", processes.CheckLine() != nil,
-		farSwitchName, farRepairName, farLinkName, farWaysName, farToolsName, sickName, zonesName)
+		farSwitchName, farRepairName, farLinkName, farWaysName, farToolsName, sickName, zonesName, bulkFarName)
 	systems := systemsOf(sections)
 	for _, s := range systems {
 		if err := s.Check(); err != nil {

@@ -12,6 +12,13 @@ import (
 // "system.what.unit" and are unique over all sections.
 type Samples map[string]float64
 
+// addBelow adds other samples, with a prefix and a dot before their names.
+func (s Samples) addBelow(prefix string, other Samples) {
+	for name, value := range other {
+		s[prefix+"."+name] = value
+	}
+}
+
 // Measurement takes one sample, or a few that belong together. It runs for some seconds at most.
 type Measurement struct {
 	Name string

@@ -49,7 +49,7 @@ func allSections(o *Options) []Section {
 	redis := newRedisServer(o)
 	three, one := newZankvLocal(o, "zankv3", 3, 3), newZankvLocal(o, "zankv1", 1, 1)
 	etcd, broker := &etcdCluster{o: o}, &kafkaBroker{o: o}
-	far := &farLine{o: o}
+	near, far := &farLine{o: o, loopback: true}, &farLine{o: o}
 	farBroker := &kafkaBroker{o: o, far: far}
 	return append([]Section{
 		diskSection(o),
@@ -96,7 +96,7 @@ func allSections(o *Options) []Section {
 		changefeedSection(o, three, broker),
 		snapshotSection(o, broker),
 		syncSection(o, broker),
-		fullSyncSection(o, broker),
+		fullSyncSection(near, broker),
 		backupSection(o),
 		undoSection(o),
 		importSection(o),
@@ -133,7 +133,7 @@ func allSections(o *Options) []Section {
 		followerSection(o),
 		securitySection(o),
 		headlineSection(o),
-	}, slices.Concat(durableSections(o), largeSections(o), coldSections(o))...)
+	}, slices.Concat(bulkSections(o, near, far), durableSections(o), largeSections(o), coldSections(o))...)
 }
 
 func diskSection(o *Options) Section {

@@ -29,6 +29,8 @@ type volumeJob struct {
 	// load has no clients if the job is no load. history is only for ZanKV.
 	load    keyload.Mix
 	history bool
+	// backup is a directory to restore from. If it is set, the job lasts as long as the restore.
+	backup string
 }
 
 func (o *Options) volumeMix(keys, clients, pipeline int, every time.Duration, operation string) keyload.Mix {
@@ -59,12 +61,17 @@ func volumeSection(o *Options) Section {
 	for _, name := range stores {
 		s.Measurements = append(s.Measurements, Measurement{
 			Name: volumeName + "." + name, Turn: turnCold, Longer: time.Hour,
-			Run: func(ctx context.Context) (Samples, error) { return measureOnVolume(ctx, *o, name) },
+			Run: func(ctx context.Context) (Samples, error) {
+				samples, err := measureOnVolume(ctx, *o, name, o.volumeJobs())
+				named := Samples{}
+				named.addBelow(volumeName+"."+name, samples)
+				return named, err
+			},
 		})
 	}
 	for _, job := range o.volumeJobs() {
 		for _, name := range stores {
-			of := volumeSample(name, job)
+			of := volumeName + "." + name + "." + job.name + "."
 			s.Rows = append(s.Rows,
 				Row{What: fmt.Sprintf("%s beside %s: a cached write, ms", name, job.name), Of: of + "write", AtMost: job.aim},
 				Row{What: "  a cold read, ms", Of: of + "read", AtMost: job.aim})
@@ -79,25 +86,25 @@ func volumeSection(o *Options) Section {
 	return s
 }
 
-func volumeSample(store string, job volumeJob) string {
-	return volumeName + "." + store + "." + job.name + "."
-}
-
-// volumeStore is a server on a volume of its own.
+// volumeStore is a server with light clients.
 type volumeStore struct {
 	largeServer
-	o   *Options
-	dir string
+	o *Options
 }
 
-func measureOnVolume(ctx context.Context, o Options, name string) (_ Samples, err error) {
+func measureOnVolume(ctx context.Context, o Options, name string, jobs []volumeJob) (_ Samples, err error) {
 	v, err := volume.Mount(ctx, o.Dir, 4<<30+8*int64(o.Keys)*volumeValue)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, v.Close()) }()
 	o.Dir = v.Dir
-	s := volumeStore{o: &o, dir: v.Dir, largeServer: newVolumeServer(&o, name)}
+	return measureJobs(ctx, &o, name, jobs, v.Limit)
+}
+
+// measureJobs fills a new server, and runs each job there. limit switches the disk's limits.
+func measureJobs(ctx context.Context, o *Options, name string, jobs []volumeJob, limit func(bool)) (Samples, error) {
+	s := volumeStore{o: o, largeServer: newVolumeServer(o, name)}
 	if err := s.Check(); err != nil {
 		return nil, err
 	}
@@ -108,20 +115,21 @@ func measureOnVolume(ctx context.Context, o Options, name string) (_ Samples, er
 	if err := s.fill(ctx); err != nil {
 		return nil, err
 	}
-	v.Limit(true)
-	defer v.Limit(false)
+	limit(true)
+	defer limit(false)
 	samples := Samples{}
-	for _, job := range o.volumeJobs() {
+	for _, job := range jobs {
 		if job.history && name != "zankv" {
 			continue
 		}
+		began := time.Now()
 		r, err := s.beside(ctx, job)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", job.name, err)
 		}
-		of := volumeSample(name, job)
-		samples[of+"write"], samples[of+"read"] = r[0].P99.Seconds()*1000, r[1].P99.Seconds()*1000
-		samples[of+"rps"] = r[2].PerSecond
+		samples.addBelow(job.name, Samples{
+			"write": ms(r[0].P99), "read": ms(r[1].P99), "rps": r[2].PerSecond, "s": time.Since(began).Seconds(),
+		})
 	}
 	return samples, nil
 }
@@ -143,10 +151,12 @@ func (s *volumeStore) fill(ctx context.Context) error {
 	if err == nil {
 		err = filled(ctx, s.largeServer)
 	}
-	if err := cmp.Or(err, rested(ctx, s.serving().PID())); err != nil {
-		return err
-	}
-	dir, err := os.Open(s.dir)
+	return cmp.Or(err, rested(ctx, s.serving().PID()), syncFiles(s.serving().dir))
+}
+
+// syncFiles writes all changed files of a directory's file system to the disk.
+func syncFiles(path string) error {
+	dir, err := os.Open(path)
 	if err != nil {
 		return err
 	}
@@ -163,31 +173,43 @@ func (s *volumeStore) beside(ctx context.Context, job volumeJob) (results [3]key
 	if job.load.Clients > 0 {
 		loads = append(loads, job.load)
 	}
+	if job.backup != "" {
+		lasts = time.Hour
+	}
+	meanwhile, cancel := context.WithTimeout(ctx, lasts)
+	defer cancel()
 	var group errgroup.Group
 	for i, load := range loads {
 		group.Go(func() (err error) {
-			load.Duration = lasts
+			load.Duration, load.Ended = lasts, func() bool { return meanwhile.Err() != nil }
 			results[i], err = load.Run(ctx, s.serving().addr)
 			return err
 		})
 	}
-	meanwhile, cancel := context.WithTimeout(ctx, lasts)
-	defer cancel()
 	if job.history {
 		group.Go(func() error { return s.searchLog(meanwhile) })
 	}
-	for uncacheAll(s.dir); wait.For(meanwhile, time.Second) == nil; {
-		uncacheAll(s.dir)
+	if job.backup != "" {
+		group.Go(func() error {
+			defer cancel()
+			_, _, err := s.o.measured(meanwhile, s.o.binaries().Restore,
+				"--nodes", s.grpc(), "--qps", "0", "--data", job.backup)
+			return err
+		})
+	}
+	for again := true; again; again = wait.For(meanwhile, time.Second) == nil {
+		uncacheAll(s.serving().dir)
 	}
 	err = group.Wait()
 	return results, err
 }
 
+func (s *volumeStore) grpc() string { return s.largeServer.(*raftGroup).cluster.Nodes[0].GRPC() }
+
 // searchLog searches the whole log again and again, until ctx ends.
 func (s *volumeStore) searchLog(ctx context.Context) error {
-	node := s.largeServer.(*raftGroup).cluster.Nodes[0].GRPC()
 	for {
-		out, err := exec.CommandContext(ctx, s.o.ZankvCDC, "history", "s:7", "--nodes", node).CombinedOutput()
+		out, err := exec.CommandContext(ctx, s.o.ZankvCDC, "history", "s:7", "--nodes", s.grpc()).CombinedOutput()
 		if ctx.Err() != nil {
 			return nil
 		} else if err != nil {

@@ -24,7 +24,7 @@ func workSection(redis *redisServer, three, one *zankvLocal) Section {
 		used  counters
 		syncs bool
 	}{
-		{redis.route, func() (Samples, error) { return processCounters(redis.p.Process, redis.o.Dir) }, false},
+		{redis.route, func() (Samples, error) { return processCounters(redis.o.Dir, redis.p.PID()) }, false},
 		{three.direct, three.counters, true}, {one.direct, one.counters, true},
 	}
 	for _, l := range []load{{"SET", 50, 1}, {"SET", 50, 16}} {
@@ -68,27 +68,30 @@ func (r *redisRoute) work(l load, used counters) Measurement {
 	}}
 }
 
-// processCounters reads a process's counters from the kernel. Its files are in dir.
-func processCounters(p *processes.Process, dir string) (Samples, error) {
-	seconds, err := processorTime(p.PID())
+// processCounters sums up some processes' counters in the kernel. Their files are in dir.
+func processCounters(dir string, pids ...int) (Samples, error) {
+	seconds, err := processorTime(pids...)
 	if err != nil {
 		return nil, err
 	}
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.PID()))
-	if err != nil {
-		return nil, err
-	}
-	n, err := numbersAfter(string(text), "syscr:", "syscw:", "write_bytes:")
-	if err != nil {
-		return nil, fmt.Errorf("input and output of %s: %w", p.Name, err)
+	var calls, bytes float64
+	for _, pid := range pids {
+		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+		if err != nil {
+			return nil, err
+		}
+		n, err := numbersAfter(string(text), "syscr:", "syscw:", "write_bytes:")
+		if err != nil {
+			return nil, fmt.Errorf("input and output of process %d: %w", pid, err)
+		}
+		calls, bytes = calls+n[0]+n[1], bytes+n[2]
 	}
 	// The kernel charges a process with each whole unit of the page cache that it changes. That may be 256 KiB,
 	// of which one block is written. So this count serves only where there is no better one.
-	bytes := n[2]
 	if written, ok := deviceBytes(dir); ok {
 		bytes = written
 	}
-	return Samples{"us": 1e6 * seconds, "calls": n[0] + n[1], "bytes": bytes}, nil
+	return Samples{"us": 1e6 * seconds, "calls": calls, "bytes": bytes}, nil
 }
 
 // deviceBytes returns the bytes that were written to a folder's block device, or false if the kernel names none.
@@ -109,7 +112,7 @@ func deviceBytes(dir string) (float64, bool) {
 
 // counters adds the syncs of all nodes' logs to the counters of the process.
 func (z *zankvLocal) counters() (Samples, error) {
-	used, err := processCounters(z.p.Process, z.o.Dir)
+	used, err := processCounters(z.o.Dir, z.p.PID())
 	for i := 0; i < z.nodes && err == nil; i++ {
 		var syncs float64
 		syncs, err = metric(z.p.Addr(processes.HTTPPort, i), "zankv_wal_sync_seconds_count")

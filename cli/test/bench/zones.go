@@ -106,7 +106,7 @@ func (z *zones) Start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	z.scene = &farScene{farLine: &farLine{o: z.o, line: line}, dir: filepath.Join(z.o.Dir, zonesName)}
+	z.scene = &farScene{o: z.o, line: line, dir: filepath.Join(z.o.Dir, zonesName)}
 	if err := os.Mkdir(z.scene.dir, 0o700); err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func (z *zones) Start(ctx context.Context) error {
 func (z *zones) Stop() {
 	if z.scene != nil {
 		z.scene.end()
-		z.scene.Stop()
+		z.scene.line.Close()
 	}
 }
 

@@ -92,6 +92,13 @@ func NewMesh(sites int, roundTrip time.Duration) (*Line, error) {
 	return l, nil
 }
 
+// NoLine returns a Line whose two ends are this machine's loopback. It needs no root, and Set has
+// no effect on it.
+func NoLine() *Line {
+	here := &LineEnd{Site: Site{Address: loopback}}
+	return &Line{Ends: []*LineEnd{here, here}, cancel: func() {}}
+}
+
 // Set changes the line for the packets that are sent from now on.
 func (l *Line) Set(q Quality) { l.quality.Store(&q) }
 
@@ -216,6 +223,9 @@ func (e *LineEnd) Listen() (l net.Listener, err error) {
 
 // inside calls do in the site's namespace. Sockets that do creates stay there.
 func (e *LineEnd) inside(do func() error) error {
+	if e.namespace == nil { // see NoLine
+		return do()
+	}
 	return onOwnThread(func() error {
 		if err := unix.Setns(int(e.namespace.Fd()), unix.CLONE_NEWNET); err != nil {
 			return fmt.Errorf("processes: enter the site %s: %w", e.Address, err)

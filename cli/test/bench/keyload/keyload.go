@@ -96,7 +96,7 @@ func (m Mix) repeat(ctx context.Context, addr string, send func(*client) error) 
 	latencies, began := make([][]time.Duration, clients), time.Now()
 	err := m.connected(ctx, addr, func(i int, c *client) error {
 		due := time.Now().Add(m.Every * time.Duration(i) / time.Duration(clients))
-		for time.Since(began) < m.Duration || len(latencies[i]) == 0 {
+		for time.Since(began) < m.Duration && (m.Ended == nil || !m.Ended()) || len(latencies[i]) == 0 {
 			if m.Every == 0 {
 				due = time.Now()
 			} else if err := wait.For(ctx, time.Until(due)); err != nil {

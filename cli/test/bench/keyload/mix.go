@@ -26,6 +26,8 @@ type Mix struct {
 	Zipfian           bool
 	Clients, Pipeline int
 	Duration          time.Duration
+	// Ended, if it isn't nil, ends the load before its Duration by returning true.
+	Ended func() bool
 	// Every makes each client send a pipeline so often. Its latency counts from when it was due.
 	Every time.Duration
 	// After is a command that ends each pipeline, such as WAITAOF. Valkey may hold the last ones for a second, so
