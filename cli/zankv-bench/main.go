@@ -47,7 +47,8 @@ func app() *cli.App {
 			&cli.StringFlag{Name: "only",
 				Usage: "`SECTIONS` to run, with those that they depend on, separated by commas: " + strings.Join(bench.Sections(), ", ")},
 			&cli.StringFlag{Name: "paths",
-				Usage: "`PATHS` that the bulk sections measure, separated by commas: " + strings.Join(bench.Paths(), ", ")},
+				Usage: "`PATHS` that the bulk sections measure, separated by commas: " +
+					strings.Join(bench.Paths(), ", ")},
 			&cli.StringFlag{Name: "base",
 				Usage: "`DIRECTORY` with the programs of another build, which the bulk sections measure, too"},
 			&cli.IntFlag{Name: "rounds", Value: 3, Usage: "`NUMBER` of times to measure everything"},
@@ -64,6 +65,22 @@ func app() *cli.App {
 				Usage: "run a cluster under load, and fail if latency, memory or disk usage keeps growing", Action: soak,
 				Flags: []cli.Flag{zankv, cdc, dir, &cli.DurationFlag{Name: "lasting", Value: 30 * time.Minute,
 					Usage: "run for this `TIME`"}},
+			},
+			{
+				Name:  "compare",
+				Usage: "compare the nodes of two builds, which take turns every 100 ms", Action: compare,
+				Flags: []cli.Flag{
+					zankv, dir,
+					&cli.StringFlag{Name: "base", Required: true, Usage: "`DIRECTORY` with the other build's zankv"},
+					&cli.StringFlag{Name: "loads", Value: "get,get16,set,set16",
+						Usage: "`LOADS` to send, separated by commas; a number is the length of a pipeline"},
+					&cli.IntSliceFlag{Name: "replicas", Value: cli.NewIntSlice(1, 3),
+						Usage: "`NUMBERS` of replicas, separated by commas"},
+					&cli.DurationFlag{Name: "each", Value: 24 * time.Second,
+						Usage: "send each load to each build for this `TIME` in all"},
+					&cli.IntFlag{Name: "rounds", Value: 3, Usage: "`NUMBER` of times to start new nodes"},
+					&cli.IntFlag{Name: "keys", Value: 100_000, Usage: "`NUMBER` of keys"},
+				},
 			},
 			{Name: bench.EtcdMemberCommand, Hidden: true, Action: etcdMember},
 		},
@@ -115,6 +132,18 @@ func soak(c *cli.Context) error {
 	}
 	o := bench.Options{Zankv: c.String("zankv"), ZankvCDC: c.String("zankv-cdc"), Dir: c.String("dir"), Progress: os.Stderr}
 	return bench.Soak(c.Context, o, c.Duration("lasting"))
+}
+
+func compare(c *cli.Context) error {
+	if err := program.NoArguments(c); err != nil {
+		return err
+	}
+	o := bench.Options{
+		Zankv: c.String("zankv"), Base: c.String("base"), Dir: c.String("dir"),
+		Rounds: c.Int("rounds"), Each: c.Duration("each"), Keys: c.Int("keys"),
+	}
+	which := bench.Comparison{Loads: strings.Split(c.String("loads"), ","), Replicas: c.IntSlice("replicas")}
+	return bench.Compare(c.Context, o, which, os.Stdout)
 }
 
 func etcdMember(c *cli.Context) error {

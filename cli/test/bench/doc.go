@@ -10,6 +10,9 @@
 // a machine's speed drifts. A Row shows a metric, or the ratio of two: computed for each round,
 // then the median. Its target says whether that is enough.
 //
+// Compare stands apart from the sections. It sends loads to two builds in far shorter turns, which
+// package paired explains.
+//
 // Package processes starts and ends all programs.
 //
 // Another package's benchmark becomes a Section with a Measurement that calls it: see log.go.

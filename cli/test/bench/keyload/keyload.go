@@ -73,12 +73,27 @@ func (d Data) Fill(ctx context.Context, addr string) error {
 }
 
 // Run sends the load. Any reply but OK, or a value of the data's size, is an error.
-func (l Load) Run(ctx context.Context, addr string) (Result, error) {
+func (l Load) Run(ctx context.Context, addr string) (Result, error) { return l.run(ctx, addr, nil) }
+
+// Connect returns a function like Run, whose calls all use the same connections. They stay open
+// until ctx ends.
+func (l Load) Connect(ctx context.Context, addr string) (run func() (Result, error), err error) {
+	open := make([]*client, l.Clients)
+	for i := range open {
+		if open[i], err = (Mix{}).connect(ctx, addr); err != nil {
+			return nil, err
+		}
+	}
+	return func() (Result, error) { return l.run(ctx, addr, open) }, nil
+}
+
+func (l Load) run(ctx context.Context, addr string, open []*client) (Result, error) {
 	command, want, body := "*3\r\n$3\r\nSET\r\n", "+OK\r\n", 0
 	if !l.Write {
 		command, want, body = "*2\r\n$3\r\nGET\r\n", fmt.Sprintf("$%d\r\n", l.ValueBytes), l.ValueBytes+len("\r\n")
 	}
-	return Mix{Clients: l.Clients, Pipeline: l.Pipeline, Duration: l.Duration}.repeat(ctx, addr, func(c *client) error {
+	m := Mix{Clients: l.Clients, Pipeline: l.Pipeline, Duration: l.Duration, open: open}
+	return m.repeat(ctx, addr, func(c *client) error {
 		for range l.Pipeline {
 			c.begin(command)
 			if c.addKey(rand.IntN(l.Keys)); l.Write {
@@ -130,21 +145,33 @@ func (m Mix) repeat(ctx context.Context, addr string, send func(*client) error) 
 // connected calls work for each client at once. The first error, or the end of ctx, closes them all.
 func (m Mix) connected(ctx context.Context, addr string, work func(i int, c *client) error) error {
 	group, ctx := errgroup.WithContext(ctx)
-	if m.Dial == nil {
-		m.Dial = new(net.Dialer).DialContext
-	}
 	for i := range m.Clients {
 		group.Go(func() error {
-			conn, err := m.Dial(ctx, "tcp", addr)
+			if m.open != nil {
+				return work(i, m.open[i])
+			}
+			c, err := m.connect(ctx, addr)
 			if err != nil {
 				return err
 			}
-			defer func() { _ = conn.Close() }()
-			defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-			return work(i, &client{conn: conn, replies: bufio.NewReaderSize(conn, 128<<10)})
+			defer func() { _ = c.conn.Close() }()
+			return work(i, c)
 		})
 	}
 	return group.Wait()
+}
+
+// connect returns a client whose connection closes when ctx ends.
+func (m Mix) connect(ctx context.Context, addr string) (*client, error) {
+	if m.Dial == nil {
+		m.Dial = new(net.Dialer).DialContext
+	}
+	conn, err := m.Dial(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	return &client{conn: conn, replies: bufio.NewReaderSize(conn, 128<<10)}, nil
 }
 
 // client gathers the commands of a pipeline.

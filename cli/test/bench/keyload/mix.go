@@ -35,6 +35,8 @@ type Mix struct {
 	After string
 	// Dial connects a client. It may be nil.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+
+	open []*client // see Load.Connect; if it is nil, each run has its own connections
 }
 
 // Run sends the load. Result.Commands counts operations.
