@@ -18,7 +18,7 @@ var addingUp = strings.Fields(`
 	mask=PATTERN:FIELD[=TEXT] namespace=NAMES node=ID[,…] only=SECTIONS only=TABLE op=OPS operators=NAMES origin=IDS
 	partition=NUMBERS peer-urls=URLS prefer=RULE reason=REASONS sentinel-peers=HOST:HTTP[,…] source=IDS syncers=HOSTS
 	table=NAMES tags=NAME[=VALUE],… trust=FILE type=TYPES command=NAMES leader-dcs=DC[,…]
-	field=PATTERNS value=PATTERN`)
+	field=PATTERNS value=PATTERN replicas=NUMBERS`)
 
 // TestEveryOptionTwice gives each option of each command two values, the second under its last alias. Sizes and
 // durations have units. An unknown option at the end keeps the command from running.
