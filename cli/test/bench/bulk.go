@@ -49,12 +49,13 @@ var (
 	hasValkey  = func(o *Options) bool { return o.Valkey != "" }
 	hasKvrocks = func(o *Options) bool { return o.Kvrocks != "" }
 
-	valkeyReplica  = bulkPeer{"valkey-replica", "a new replica of Valkey", hasValkey, copyValkey}
-	kvrocksReplica = bulkPeer{"kvrocks-replica", "a new replica of Kvrocks", hasKvrocks, copyKvrocks}
-	valkeyLoad     = bulkPeer{"valkey-load", "Valkey's load of its dump", hasValkey, loadValkey}
+	valkeyReplica = bulkPeer{"valkey-replica", "a new replica of Valkey", hasValkey, copyValkey}
+	kvrocksFiles  = bulkPeer{"kvrocks-files", "one of Kvrocks that copies the files", hasKvrocks, copyKvrocksFiles}
+	kvrocksLog    = bulkPeer{"kvrocks-log", "one of Kvrocks that replays the log", hasKvrocks, replayKvrocksLog}
+	valkeyLoad    = bulkPeer{"valkey-load", "Valkey's load of its dump", hasValkey, loadValkey}
 
 	bulkPaths = []bulkPath{
-		{name: "sync", what: "full sync", run: syncDirectly, peers: []bulkPeer{valkeyReplica, kvrocksReplica}},
+		{name: "sync", what: "full sync", run: syncDirectly, peers: []bulkPeer{valkeyReplica, kvrocksFiles, kvrocksLog}},
 		{name: "restore", what: "restore", run: restoreBackup, peers: []bulkPeer{valkeyLoad}},
 		{name: "import", what: "import from Redis", run: importRedis, peers: []bulkPeer{valkeyReplica}},
 		{name: "tail", what: "tail of the whole log", run: tailLog, reads: true},

@@ -14,12 +14,23 @@ func copyValkey(ctx context.Context, s *farScene, shape bulkShape) (time.Duratio
 	})
 }
 
-func copyKvrocks(ctx context.Context, s *farScene, shape bulkShape) (time.Duration, error) {
+// copyKvrocksFiles has a primary that has dropped the start of its log, as any does after some
+// hours. A data set that fits into one memtable is still in the log.
+func copyKvrocksFiles(ctx context.Context, s *farScene, shape bulkShape) (time.Duration, error) {
+	return copyKvrocks(ctx, s, shape)
+}
+
+// replayKvrocksLog has a young primary with the default retention. It sends each write again.
+func replayKvrocksLog(ctx context.Context, s *farScene, shape bulkShape) (time.Duration, error) {
+	return copyKvrocks(ctx, s, shape, "--rocksdb.wal_ttl_seconds", "10800", "--rocksdb.wal_size_limit_mb", "16384")
+}
+
+func copyKvrocks(ctx context.Context, s *farScene, shape bulkShape, settings ...string) (time.Duration, error) {
 	o := *s.o
 	o.Dir = s.dir
 	return copyToReplica(ctx, shape, func(site int) (*farServer, error) {
 		end := s.line.Ends[site]
-		k := &kvrocksServer{o: &o, settings: []string{"--bind", end.Address}}
+		k := &kvrocksServer{o: &o, settings: append([]string{"--bind", end.Address}, settings...)}
 		k.wrap = func(int) []string { return end.Wrapper }
 		if err := k.Start(ctx); err != nil {
 			return nil, err
@@ -45,7 +56,7 @@ func copyToReplica(ctx context.Context, shape bulkShape,
 	if err := replica.do(ctx, "SLAVEOF", host, port); err != nil {
 		return 0, err
 	}
-	// Kvrocks has no current count of its keys. Neither store serves a part of a full copy.
+	// Kvrocks has no current count of its keys. The last write shows only when all others do.
 	c := replica.client()
 	defer c.Close()
 	err = await(ctx, replica.Process, func() bool { return c.Exists(ctx, "last").Val() == 1 })
