@@ -73,9 +73,13 @@ func (r *Replica) readApplied(req *command.Request) bool {
 	}
 	r.hold()
 	defer r.state.RUnlock()
-	if r.store == nil {
-		return false
-	}
+	// Go inlines a function's defers only while defers times returns is at most 15. Beyond that,
+	// each GET pays for calls into the runtime. So the other returns are in readLocked.
+	return r.store != nil && r.readLocked(req)
+}
+
+// readLocked evaluates a read on the open store. The caller holds the state lock shared.
+func (r *Replica) readLocked(req *command.Request) bool {
 	rd := readers.Get().(*reader)
 	defer readers.Put(rd)
 	rd.view.applier, rd.view.store = &r.applier, r.store
