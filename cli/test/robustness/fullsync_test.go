@@ -82,6 +82,7 @@ type away struct {
 	*Pair
 	shared Shared
 	a, b   *redis.Client
+	lost   []map[int]place // B's places, which A's log has left behind
 }
 
 // awayKeys is the number of keys of each kind.
@@ -126,6 +127,7 @@ func (s *away) losePlace(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.lost = places
 	value := large(256 << 10)
 	return wait.Until(ctx, func(ctx context.Context) error {
 		for i := range 20 {
@@ -195,9 +197,17 @@ func (s *away) goesOn(ctx context.Context, before map[string][]byte) error {
 			}
 			before[name] = key
 		}
-		_, err = reachedPlaces(ctx, s.Clusters[1], s.shared, s.Clusters[0].ClusterID)
-		if err == nil && len(now) > 0 {
-			err = fmt.Errorf("robustness: full syncs at %q", now)
+		if len(now) > 0 {
+			return fmt.Errorf("robustness: full syncs at %q", now)
+		}
+		// One partition's sync may end before another's has begun. A place moves only at its sync's end.
+		places, err := reachedPlaces(ctx, s.Clusters[1], s.shared, s.Clusters[0].ClusterID)
+		for to := range places {
+			for from, at := range places[to] {
+				if at.position == s.lost[to][from].position {
+					return fmt.Errorf("robustness: partition %d awaits the full sync of partition %d", to, from)
+				}
+			}
 		}
 		return err
 	})
