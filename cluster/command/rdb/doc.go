@@ -38,8 +38,6 @@
 // All functions are pure and may be called from any goroutine.
 package rdb
 
-import "hash/crc64"
-
 // The type bytes of RDB files. The numbers are Redis's.
 const (
 	typeString       = 0
@@ -68,8 +66,3 @@ const (
 	redisVersion  = 14
 	valkeyVersion = 80
 )
-
-var jones = crc64.MakeTable(0x95ac9329ac4bc9b5)
-
-// checksum is CRC-64 without the inversions that Go's package applies before and after.
-func checksum(p []byte) uint64 { return ^crc64.Update(^uint64(0), jones, p) }

@@ -3,7 +3,6 @@ package rdb
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc64"
 	"strconv"
 	"strings"
 )
@@ -58,10 +57,10 @@ type Scanner struct {
 	Visit   func(k *Key) error
 	Library func(code []byte)
 
-	offset int64  // of the first opcode that isn't read
-	key    Key    // the database and the expiry that the opcodes before offset have set
-	summed int64  // sum covers so many bytes
-	sum    uint64 // as checksum returns it
+	offset int64 // of the first opcode that isn't read
+	key    Key   // the database and the expiry that the opcodes before offset have set
+	summed int64 // sum covers so many bytes
+	sum    Checksum
 }
 
 // Offset returns the number of bytes that the scanner is done with.
@@ -87,7 +86,7 @@ func (s *Scanner) Finish(file []byte) error {
 }
 
 func (s *Scanner) sumUpTo(file []byte, end int64) {
-	s.sum, s.summed = ^crc64.Update(^s.sum, jones, file[s.summed:end]), end
+	s.sum, s.summed = s.sum.update(file[s.summed:end]), end
 }
 
 // scan reads up to opEnd, an error of Visit, or an opcode that it can't read.
@@ -210,7 +209,7 @@ func (s *Scanner) checkEnd(file []byte, version int) error {
 	if want == 0 {
 		return nil
 	}
-	if s.sumUpTo(file, at); s.sum != want {
+	if s.sumUpTo(file, at); uint64(s.sum) != want {
 		return &FileError{Offset: at, Err: ErrChecksum}
 	}
 	return nil

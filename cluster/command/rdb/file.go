@@ -2,7 +2,6 @@ package rdb
 
 import (
 	"encoding/binary"
-	"hash/crc64"
 	"io"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -26,18 +25,6 @@ type File struct {
 	sum      Checksum
 	err      error
 }
-
-// Checksum computes the checksum at the end of a file. Write never fails.
-type Checksum uint64
-
-// Write implements io.Writer.
-func (c *Checksum) Write(p []byte) (int, error) {
-	*c = Checksum(^crc64.Update(^uint64(*c), jones, p))
-	return len(p), nil
-}
-
-// Append appends the checksum as a file has it.
-func (c Checksum) Append(dst []byte) []byte { return binary.LittleEndian.AppendUint64(dst, uint64(c)) }
 
 const (
 	opExpireMs = 0xfc
