@@ -47,6 +47,11 @@ func (r *reader) varint() uint64 {
 
 // tag reads a field number with its wire type. It returns 0 after a failure.
 func (r *reader) tag() uint64 {
+	// Nearly all tags have one byte, and a field number from 1 on.
+	if b := r.b; len(b) > 0 && b[0] >= 1<<3 && b[0] < 0x80 {
+		r.b = b[1:]
+		return uint64(b[0])
+	}
 	tag := r.varint()
 	if r.why == "" && (tag>>3 == 0 || tag>>3 > uint64(protowire.MaxValidNumber)) {
 		r.fail(fmt.Sprintf("field number %d", tag>>3))
@@ -76,6 +81,12 @@ func (r *reader) fixed() int64 {
 }
 
 func (r *reader) bytes() []byte {
+	// Most fields are short. Reading their length here saves a call.
+	if b := r.b; len(b) > 0 && b[0] < 0x80 && int(b[0]) < len(b) {
+		end := 1 + int(b[0])
+		r.b = b[end:]
+		return b[1:end:end]
+	}
 	n := r.varint()
 	if n > uint64(len(r.b)) {
 		r.fail(fmt.Sprintf("a field of %d bytes where %d are left", n, len(r.b)))
