@@ -68,6 +68,38 @@ func TestFarReadersGetCompressedData(t *testing.T) {
 	}
 }
 
+// slowWriter delays each write.
+type slowWriter struct {
+	net.Conn
+	delay time.Duration
+}
+
+func (w slowWriter) Write(b []byte) (int, error) {
+	time.Sleep(w.delay)
+	return w.Conn.Write(b)
+}
+
+// Connecting is as slow on a busy machine as over a line of some milliseconds. Calls tell them apart.
+func TestSnapshotOnABusyMachineIsPlain(t *testing.T) {
+	const size = 100_000
+	for delay, compressed := range map[time.Duration]bool{0: false, 6 * time.Millisecond: true} {
+		testkit.Bubble(t, func(t *testing.T) {
+			h := feedtest.NewHistory()
+			h.Set(2, "k", strings.Repeat("x", size))
+			cell := feedtest.NewCellInMemory(t, h, 1)
+			var read atomic.Int64
+			cell.Dial = []grpc.DialOption{direct.Dial(func(ctx context.Context, address string) (net.Conn, error) {
+				time.Sleep(30 * time.Millisecond)
+				conn, err := cell.Connect(ctx, address)
+				return metered{slowWriter{conn, delay}, &read}, err
+			}).Option()}
+			if err := readAll(openSnapshot(t, cell, nil), &event.Fold{}); err != nil || read.Load() < size != compressed {
+				t.Errorf("with round trips of %v it took %d bytes: %v", delay, read.Load(), err)
+			}
+		})
+	}
+}
+
 // The reader has the right chains although the server computes none, also when it resumes.
 func TestChecksumsInPlaceOfChains(t *testing.T) {
 	h := feedtest.NewHistory()

@@ -27,6 +27,7 @@ type search struct {
 	namespace string
 	partition uint32
 	leader    bool // try the leader first, not last
+	probes    int  // see isFar
 	giveUp    time.Duration
 	dial      []grpc.DialOption
 	logger    *slog.Logger
@@ -250,7 +251,7 @@ func connect[T any](s *search, address string, silence time.Duration, method str
 	c := &connection[T]{address: address, client: own, cancel: cancel, silent: time.AfterFunc(silence, cancel)}
 	began := time.Now()
 	if c.stream, err = conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, method); err == nil {
-		err = c.stream.SendMsg(request(time.Since(began) >= farFrom))
+		err = c.stream.SendMsg(request(s.isFar(ctx, conn, time.Since(began))))
 	}
 	if err == nil {
 		err = c.stream.CloseSend()

@@ -161,6 +161,9 @@ func OpenSnapshot(ctx context.Context, cfg SnapshotConfig) (*SnapshotReader, err
 		ctx: ctx, nodes: cfg.Nodes, namespace: cfg.Namespace, partition: cfg.Partition, giveUp: cfg.GiveUp,
 		dial: pinned(cfg.Dial), logger: cfg.Logger,
 	}
+	if len(cfg.Keys) == 0 && !cfg.Uncompressed {
+		r.search.probes = snapshotProbes
+	}
 	for {
 		err := r.connect()
 		if err == nil {
