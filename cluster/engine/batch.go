@@ -22,6 +22,7 @@ type Batch struct {
 	rep     []byte
 	count   uint32
 	ranges  bool
+	bulk    bool
 	longest int
 }
 
@@ -87,9 +88,21 @@ func (b *Batch) Longest() int { return b.longest }
 // DeletesRanges reports whether one of the changes is a DeleteRange.
 func (b *Batch) DeletesRanges() bool { return b.ranges }
 
+// MarkBulk says that the batch is one of many that bring new keys in ascending order. An engine may
+// store those more cheaply. Nothing else depends on the mark being right.
+func (b *Batch) MarkBulk() { b.bulk = true }
+
+// Bulk reports whether MarkBulk was called since the last Reset.
+func (b *Batch) Bulk() bool { return b.bulk }
+
 // Reset empties the batch and keeps its memory.
-func (b *Batch) Reset() {
-	b.rep, b.count, b.ranges, b.longest = b.rep[:0], 0, false, 0
+func (b *Batch) Reset() { *b = Batch{rep: b.rep[:0]} }
+
+// Clone returns a copy that shares no memory with b.
+func (b *Batch) Clone() *Batch {
+	c := *b
+	c.rep = bytes.Clone(b.rep)
+	return &c
 }
 
 // Rep returns the batch in the layout above. The slice belongs to the batch and is valid until the

@@ -7,6 +7,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/engine/layer"
 )
 
 // Overlay holds the element rows of mutations that aren't applied yet, so that reads can see their
@@ -74,15 +75,15 @@ func (o *Overlay) written(prefix []byte) *btree.Set[string] {
 // ranked returns a collection's rows with those of the overlay. applied are those of the store.
 func (o *Overlay) ranked(prefix []byte, applied *btree.Set[string]) *btree.Set[string] {
 	row, _ := o.rows.find(prefix, nil)
-	if row == nil || !bytes.HasPrefix(row.key, prefix) {
+	if row == nil || !bytes.HasPrefix(row.Key, prefix) {
 		return applied
 	}
 	if rows := o.rankings[string(prefix)]; rows != nil {
 		return rows
 	}
 	rows := applied.Copy()
-	for ; row != nil && bytes.HasPrefix(row.key, prefix); row = row.next[0] {
-		if at := string(row.key[len(prefix):]); row.removed {
+	for ; row != nil && bytes.HasPrefix(row.Key, prefix); row = row.next[0] {
+		if at := string(row.Key[len(prefix):]); row.Removed {
 			rows.Delete(at)
 		} else {
 			rows.Insert(at)
@@ -121,7 +122,7 @@ func (r overlaid) Close() {}
 func (r overlaid) Get(dst, key []byte) (value []byte, ok bool, err error) {
 	if r.over != nil {
 		if row := r.over.rows.get(key); row != nil {
-			return append(dst, row.value...), !row.removed, nil
+			return append(dst, row.Value...), !row.Removed, nil
 		}
 	}
 	return r.Reader.Get(dst, key)
@@ -132,5 +133,5 @@ func (r overlaid) NewIterator(lower, upper []byte) (engine.Iterator, error) {
 	if err != nil || r.over == nil || !r.over.rows.any(lower, upper) {
 		return base, err
 	}
-	return newMerged(base, &r.over.rows, lower, upper), nil
+	return layer.Merge(base, &listCursor{rows: &r.over.rows}, lower, upper), nil
 }

@@ -1,6 +1,10 @@
 package store
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/zankv/zankv/cluster/engine/layer"
+)
 
 // rowList is a sorted list of rows in memory: a skip list without deletion. The zero value is
 // empty.
@@ -16,10 +20,9 @@ const maxHeight = 12
 
 // listRow is a row of a rowList. It either has a value or marks the row as removed.
 type listRow struct {
-	key, value []byte
-	removed    bool
-	prev       *listRow
-	next       []*listRow
+	layer.Change
+	prev *listRow
+	next []*listRow
 }
 
 // find returns the first row ≥ key and the row before it. If at isn't nil, find stores the
@@ -27,7 +30,7 @@ type listRow struct {
 func (l *rowList) find(key []byte, at *[maxHeight]*listRow) (found, before *listRow) {
 	for h := l.height - 1; h >= 0; h-- {
 		next := l.after(before, h)
-		for next != nil && bytes.Compare(next.key, key) < 0 {
+		for next != nil && bytes.Compare(next.Key, key) < 0 {
 			before, next = next, next.next[h]
 		}
 		if at != nil {
@@ -50,11 +53,11 @@ func (l *rowList) after(r *listRow, h int) *listRow {
 func (l *rowList) set(key, value []byte, removed bool) {
 	var way [maxHeight]*listRow
 	found, before := l.find(key, &way)
-	if found != nil && bytes.Equal(found.key, key) {
-		found.value, found.removed = l.copy(value), removed
+	if found != nil && bytes.Equal(found.Key, key) {
+		found.Value, found.Removed = l.copy(value), removed
 		return
 	}
-	row := &listRow{key: l.copy(key), value: l.copy(value), removed: removed, prev: before}
+	row := &listRow{Change: layer.Change{Key: l.copy(key), Value: l.copy(value), Removed: removed}, prev: before}
 	height := l.randomHeight()
 	row.next = make([]*listRow, height)
 	for h := range height {
@@ -94,7 +97,7 @@ func (l *rowList) copy(p []byte) []byte {
 
 // get returns the row with this key, or nil.
 func (l *rowList) get(key []byte) *listRow {
-	if found, _ := l.find(key, nil); found != nil && bytes.Equal(found.key, key) {
+	if found, _ := l.find(key, nil); found != nil && bytes.Equal(found.Key, key) {
 		return found
 	}
 	return nil
@@ -103,5 +106,32 @@ func (l *rowList) get(key []byte) *listRow {
 // any reports whether the list has a row in [lower, upper).
 func (l *rowList) any(lower, upper []byte) bool {
 	found, _ := l.find(lower, nil)
-	return found != nil && bytes.Compare(found.key, upper) < 0
+	return found != nil && bytes.Compare(found.Key, upper) < 0
 }
+
+// listCursor implements layer.Cursor.
+type listCursor struct {
+	rows *rowList
+	at   *listRow
+}
+
+func (c *listCursor) moveTo(row *listRow) *layer.Change {
+	if c.at = row; row == nil {
+		return nil
+	}
+	return &row.Change
+}
+
+func (c *listCursor) SeekGE(key []byte) *layer.Change {
+	found, _ := c.rows.find(key, nil)
+	return c.moveTo(found)
+}
+
+func (c *listCursor) SeekLT(key []byte) *layer.Change {
+	_, before := c.rows.find(key, nil)
+	return c.moveTo(before)
+}
+
+func (c *listCursor) Last() *layer.Change { return c.SeekLT(endOfRows) }
+func (c *listCursor) Next() *layer.Change { return c.moveTo(c.at.next[0]) }
+func (c *listCursor) Prev() *layer.Change { return c.moveTo(c.at.prev) }

@@ -1,4 +1,4 @@
-package store
+package layer
 
 import (
 	"bytes"
@@ -7,61 +7,82 @@ import (
 	"github.com/zankv/zankv/cluster/engine"
 )
 
-// merged iterates over an engine's rows with an overlay's rows on top. base and over each stand on
-// their first row that isn't behind the merged iterator, in its direction. The nearer of the two is
-// the current row. If both have the same key, the overlay's row wins.
+// Cursor moves over changes in the order of their keys. Each move returns the change that it has
+// reached, which is valid until the next move, or nil at either end. Only a seek or Last may follow nil.
+type Cursor interface {
+	SeekGE(key []byte) *Change
+	SeekLT(key []byte) *Change
+	Last() *Change
+	Next() *Change
+	Prev() *Change
+}
+
+// merged iterates over an engine's rows with changes on top. base and over each stand on their
+// first row that isn't behind the merged iterator, in its direction. The nearer of the two is the
+// current row. If both have the same key, the change wins.
 type merged struct {
 	base         engine.Iterator
-	rows         *rowList
-	lower, upper []byte // upper is never empty
-	over         *listRow
+	changes      Cursor
+	lower, upper []byte
+	over         *Change
 	back         bool
 	valid        bool
-	onOver       bool // the current row is the overlay's
+	onOver       bool // the current row is a change
 }
 
-func newMerged(base engine.Iterator, rows *rowList, lower, upper []byte) *merged {
-	return &merged{base: base, rows: rows, lower: bytes.Clone(lower), upper: bytes.Clone(upper)}
+// Merge puts changes on top of base, an iterator with these bounds. Closing the result closes base.
+func Merge(base engine.Iterator, changes Cursor, lower, upper []byte) engine.Iterator {
+	return &merged{base: base, changes: changes, lower: bytes.Clone(lower), upper: bytes.Clone(upper)}
 }
+
+// below reports whether a key is below an upper bound, which is open if it is empty.
+func below(key, upper []byte) bool { return len(upper) == 0 || bytes.Compare(key, upper) < 0 }
 
 func (it *merged) First() bool { return it.SeekGE(it.lower) }
-func (it *merged) Last() bool  { return it.SeekLT(it.upper) }
+
+func (it *merged) Last() bool {
+	if len(it.upper) > 0 {
+		return it.SeekLT(it.upper)
+	}
+	it.back = true
+	it.base.Last()
+	it.setOver(it.changes.Last())
+	return it.settle()
+}
 
 func (it *merged) SeekGE(key []byte) bool {
 	if bytes.Compare(key, it.lower) < 0 {
 		key = it.lower
 	}
 	it.back = false
+	it.setOver(it.changes.SeekGE(key)) // first, because key may be base's own
 	it.base.SeekGE(key)
-	found, _ := it.rows.find(key, nil)
-	it.setOver(found)
 	return it.settle()
 }
 
 func (it *merged) SeekLT(key []byte) bool {
-	if bytes.Compare(key, it.upper) > 0 {
+	if !below(key, it.upper) {
 		key = it.upper
 	}
 	it.back = true
+	it.setOver(it.changes.SeekLT(key))
 	it.base.SeekLT(key)
-	_, before := it.rows.find(key, nil)
-	it.setOver(before)
 	return it.settle()
 }
 
-// setOver moves over to row, or to nil if row is out of bounds.
-func (it *merged) setOver(row *listRow) {
-	if row != nil && (bytes.Compare(row.key, it.lower) < 0 || bytes.Compare(row.key, it.upper) >= 0) {
-		row = nil
+// setOver moves over to c, or to nil if c is out of bounds.
+func (it *merged) setOver(c *Change) {
+	if c != nil && (bytes.Compare(c.Key, it.lower) < 0 || !below(c.Key, it.upper)) {
+		c = nil
 	}
-	it.over = row
+	it.over = c
 }
 
 func (it *merged) stepOver() {
 	if it.back {
-		it.setOver(it.over.prev)
+		it.setOver(it.changes.Prev())
 	} else {
-		it.setOver(it.over.next[0])
+		it.setOver(it.changes.Next())
 	}
 }
 
@@ -73,8 +94,8 @@ func (it *merged) stepBase() {
 	}
 }
 
-// settle finds the current row from the rows that base and over stand on. It skips rows that the
-// overlay removes or replaces.
+// settle finds the current row from the rows that base and over stand on. It skips rows that a
+// change removes or replaces.
 func (it *merged) settle() bool {
 	for {
 		order := 0 // compares base with over, in the direction of the iteration
@@ -83,13 +104,13 @@ func (it *merged) settle() bool {
 			it.valid, it.onOver = it.base.Valid(), false
 			return it.valid
 		case !it.base.Valid():
-			if it.base.Err() != nil { // the row that base can't read may come before the overlay's
+			if it.base.Err() != nil { // the row that base can't read may come before the change
 				it.valid = false
 				return false
 			}
 			order = 1
 		default:
-			if order = bytes.Compare(it.base.Key(), it.over.key); it.back {
+			if order = bytes.Compare(it.base.Key(), it.over.Key); it.back {
 				order = -order
 			}
 		}
@@ -100,7 +121,7 @@ func (it *merged) settle() bool {
 		if order == 0 {
 			it.stepBase()
 		}
-		if !it.over.removed {
+		if !it.over.Removed {
 			it.valid, it.onOver = true, true
 			return true
 		}
@@ -114,17 +135,16 @@ func (it *merged) reverse() {
 	key := bytes.Clone(it.Key())
 	if it.back = !it.back; it.back {
 		it.base.SeekLT(key)
-		_, before := it.rows.find(key, nil)
-		it.setOver(before)
+		it.setOver(it.changes.SeekLT(key))
 		return
 	}
 	it.base.SeekGE(key)
 	if it.base.Valid() && bytes.Equal(it.base.Key(), key) {
 		it.base.Next()
 	}
-	found, _ := it.rows.find(key, nil)
-	if found != nil && bytes.Equal(found.key, key) {
-		found = found.next[0]
+	found := it.changes.SeekGE(key)
+	if found != nil && bytes.Equal(found.Key, key) {
+		found = it.changes.Next()
 	}
 	it.setOver(found)
 }
@@ -146,7 +166,7 @@ func (it *merged) step(back bool) bool {
 func (it *merged) Next() bool { return it.step(false) }
 func (it *merged) Prev() bool { return it.step(true) }
 
-// Skip lets base skip all rows between two overlay rows in one call.
+// Skip lets base skip all rows between two changes in one call.
 func (it *merged) Skip(n int64, to []byte) (passed int64) {
 	back := n < 0
 	if back {
@@ -159,8 +179,8 @@ func (it *merged) Skip(n int64, to []byte) (passed int64) {
 			continue
 		}
 		limit := to
-		if it.over != nil && (len(to) == 0 || bytes.Compare(it.over.key, to) < 0 != back) {
-			limit = it.over.key
+		if it.over != nil && (len(to) == 0 || bytes.Compare(it.over.Key, to) < 0 != back) {
+			limit = it.over.Key
 		}
 		ahead := n - passed
 		if back {
@@ -185,14 +205,14 @@ func (it *merged) Valid() bool { return it.valid }
 
 func (it *merged) Key() []byte {
 	if it.onOver {
-		return it.over.key
+		return it.over.Key
 	}
 	return it.base.Key()
 }
 
 func (it *merged) Value() []byte {
 	if it.onOver {
-		return it.over.value
+		return it.over.Value
 	}
 	return it.base.Value()
 }
