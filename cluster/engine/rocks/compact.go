@@ -5,6 +5,7 @@ import "C"
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 
@@ -56,7 +57,7 @@ func (e *Engine) Compact(ctx context.Context, r engine.Range) error {
 		return err
 	}
 	defer e.leave()
-	if err := e.handOver(); err != nil {
+	if err := cmp.Or(e.handOver(), e.bulk.flush()); err != nil {
 		return err
 	}
 	options := grocksdb.NewCompactRangeOptions()

@@ -26,3 +26,18 @@ func (s Slowed) Write(b *engine.Batch) error {
 	Slow(s.Engine)
 	return s.Engine.Write(b)
 }
+
+// Loading is an engine that takes every batch for a part of a bulk load.
+type Loading struct {
+	*Engine
+	Slowly bool // as Slowed
+}
+
+func (l Loading) Write(b *engine.Batch) error {
+	if l.Slowly {
+		Slow(l.Engine)
+	}
+	marked := b.Clone()
+	marked.MarkBulk()
+	return l.Engine.Write(marked)
+}

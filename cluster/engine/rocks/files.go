@@ -45,8 +45,28 @@ func fileBytes(database uint64) uint64 {
 
 // setFileBytes gives new files a size. A full disk refuses the options' file; the next call tries again.
 func (e *Engine) setFileBytes(size uint64) {
-	if size != e.fileBytes && e.db.SetOptions([]string{"target_file_size_base", "max_compaction_bytes"},
+	if size != e.fileBytes.Load() && e.db.SetOptions([]string{"target_file_size_base", "max_compaction_bytes"},
 		[]string{strconv.FormatUint(size, 10), strconv.FormatUint(compactedFiles*size, 10)}) == nil {
-		e.fileBytes = size
+		e.fileBytes.Store(size)
 	}
+}
+
+// layerBytes returns the size of the layers of a bulk load, if the node has so many loads. Each of them
+// fills one layer while it ingests another.
+func (e *Engine) layerBytes(loads int64) int {
+	wanted := 2 * e.memtableBytes
+	if e.sizesItself {
+		wanted = max(wanted, e.fileBytes.Load()/2)
+	}
+	return int(min(wanted, e.shared.options.MemtableBytes/uint64(2*max(loads, 1))))
+}
+
+// takesLayers reports whether a bulk load may pass the memtable by, if the node has so many loads.
+func (e *Engine) takesLayers(loads int64) bool {
+	// No compaction merges ingested files, so they must not be much smaller than others.
+	if e.sizesItself && uint64(e.layerBytes(loads)) < e.fileBytes.Load()/4 {
+		return false
+	}
+	// Files that overlap others stay in level 0. RocksDB would hold up writes for that, but no ingestion.
+	return e.filesAt(0) < usualFiles
 }

@@ -93,6 +93,9 @@ func (s *Shared) Run(ctx context.Context) {
 	}
 }
 
+// tableOption names the options of table files.
+const tableOption = "block_based_table_factory"
+
 // cachedTables makes RocksDB read the indexes and filters of files that it opens later through the block
 // cache. New files have them in small blocks, so that a miss is cheap.
 const cachedTables = "{cache_index_and_filter_blocks=true;index_type=kTwoLevelIndexSearch;partition_filters=true}"
@@ -111,8 +114,8 @@ func (s *Shared) tendTables() {
 	cached := s.beyond.tables != 0
 	s.beyond.Unlock()
 	s.each(func(e *Engine) {
-		if cached && !e.tablesCached { // a full disk refuses the options' file; try again next time
-			e.tablesCached = e.db.SetOptions([]string{"block_based_table_factory"}, []string{cachedTables}) == nil
+		if cached && !e.tablesCached.Load() { // a full disk refuses the options' file; try again next time
+			e.tablesCached.Store(e.db.SetOptions([]string{tableOption}, []string{cachedTables}) == nil)
 		}
 	})
 }

@@ -31,12 +31,17 @@ func (e *Engine) Metrics() engine.Metrics {
 		m.BackgroundErrors = max(m.BackgroundErrors, 1)
 	}
 	for level := range m.LevelFiles {
-		n, err := strconv.ParseUint(e.db.GetProperty("rocksdb.num-files-at-level"+strconv.Itoa(level)), 10, 64)
-		if err == nil {
-			m.LevelFiles[level] = n
-		}
+		m.LevelFiles[level] = e.filesAt(level)
+	}
+	for _, l := range e.bulk.stack() {
+		m.MemtableBytes += uint64(l.Bytes())
 	}
 	return m
+}
+
+func (e *Engine) filesAt(level int) uint64 {
+	n, _ := strconv.ParseUint(e.db.GetProperty("rocksdb.num-files-at-level"+strconv.Itoa(level)), 10, 64)
+	return n
 }
 
 func (e *Engine) property(name string) uint64 {

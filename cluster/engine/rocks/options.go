@@ -33,9 +33,10 @@ func (o *Options) complete() {
 }
 
 // unnamed sets the options that have no function in the C interface: no flush at close, no resuming
-// after an error, one step at a time (steps), and iterators that cross groups (group.c).
+// after an error, one step at a time (steps), iterators that cross groups (group.c), and compactions
+// that end a file with its family (familyBytes).
 const unnamed = "avoid_flush_during_shutdown=true;max_bgerror_resume_count=0;strict_bytes_per_sync=true;" +
-	"prefix_seek_opt_in_only=true"
+	"prefix_seek_opt_in_only=true;sst_partitioner_factory={id=SstPartitionerFixedPrefixFactory;length=1}"
 
 // nativeOptions builds RocksDB's options. The caller destroys them. DESIGN.md gives the reasons and the
 // measurements.

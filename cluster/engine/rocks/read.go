@@ -169,7 +169,7 @@ func (e *Engine) Load(m *engine.Miss) ([]byte, bool, error) {
 		return nil, false, err
 	}
 	defer e.leave()
-	if value, exists, known := e.gathered.get(nil, m.Key); known && !m.Walk {
+	if value, exists, known := e.getUnwritten(nil, m.Key); known && !m.Walk {
 		return value, exists, nil
 	}
 	e.shared.latency.reads.Add(1)
@@ -191,7 +191,7 @@ func (r cachedReader) Get(dst, key []byte) ([]byte, bool, error) {
 		return dst, false, err
 	}
 	defer r.e.leave()
-	if value, exists, known := r.e.gathered.get(dst, key); known {
+	if value, exists, known := r.e.getUnwritten(dst, key); known {
 		return value, exists, nil
 	}
 	value, ok, err := r.e.getCached(r.e.read, dst, key)
@@ -207,5 +207,5 @@ func (r cachedReader) NewIterator(lower, upper []byte) (engine.Iterator, error) 
 		return nil, err
 	}
 	defer r.e.leave()
-	return newIterator(r.e, nil, lower, upper, C.zankv_cached), nil
+	return r.e.iterateNow(lower, upper, C.zankv_cached), nil
 }

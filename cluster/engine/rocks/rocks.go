@@ -3,7 +3,7 @@
 // All writes bypass RocksDB's own log and go into one column family. So after a crash the database
 // holds exactly what its flushes wrote. RocksDB flushes memtables in the order in which they were
 // filled, so that is a prefix of the batches. Small batches reach RocksDB together, and sorted
-// (gather.go).
+// (gather.go). A bulk load passes the memtable by, and keeps that prefix (bulk.go).
 //
 // Invariants, in addition to the engine's own:
 //
@@ -57,14 +57,19 @@ type Engine struct {
 	read   readOptions
 	write  *C.rocksdb_writeoptions_t
 
-	gathered            gathered
-	getOdds, packOdds   missOdds
-	unchecked           atomic.Int64 // bytes written since keepMemtables looked
-	sizesItself         bool         // the options name no size for the memtables
-	tablesCached, large bool         // Shared.Run owns them
-	plain               bool         // and this: level 0 is not compressed
-	fileBytes           uint64       // and this
-	sharedFiles         int          // its part of SharedOptions.OpenFiles
+	gathered          gathered
+	bulk              *bulkLoader
+	getOdds, packOdds missOdds
+	unchecked         atomic.Int64 // bytes written since keepMemtables looked
+	memtableBytes     uint64       // while the database isn't large
+	sizesItself       bool         // the options name no size for the memtables
+	sharedFiles       int          // its part of SharedOptions.OpenFiles
+
+	// Shared.Run changes these.
+	tablesCached atomic.Bool
+	fileBytes    atomic.Uint64
+	large        bool
+	plain        bool // level 0 is not compressed
 
 	views  atomic.Int64           // open iterators and snapshots
 	failed atomic.Pointer[broken] // the first error of a Write or Flush; final
@@ -95,7 +100,10 @@ func Open(dir string, shared *Shared, options Options) (*Engine, error) {
 	if err := shared.acquire(); err != nil {
 		return nil, err
 	}
-	e := &Engine{dir: dir, shared: shared, sizesItself: options.MemtableBytes == 0, fileBytes: leastFile}
+	e := &Engine{dir: dir, shared: shared, sizesItself: options.MemtableBytes == 0}
+	options.complete()
+	e.memtableBytes, e.bulk = options.MemtableBytes, newBulkLoader(e)
+	e.fileBytes.Store(leastFile)
 	if err := e.open(options); err != nil {
 		shared.release(e)
 		return nil, failure("open", dir, err)
@@ -121,8 +129,12 @@ func (e *Engine) open(options Options) error {
 	e.opts.SetMaxOpenFiles(cmp.Or(options.OpenFiles, e.shared.allowFiles(e)))
 	e.health = C.zankv_health_watch((*C.rocksdb_options_t)(pointer(e.opts)))
 	db, err := grocksdb.OpenDb(e.opts, e.dir)
-	if err == nil && isNew { // RocksDB syncs its files but not the entry of their directory
-		err = errors.Join(syncPath(e.dir), syncPath(filepath.Dir(e.dir)))
+	if err == nil {
+		if isNew { // RocksDB syncs its files but not the entry of their directory
+			err = errors.Join(syncPath(e.dir), syncPath(filepath.Dir(e.dir)))
+		} else {
+			err = removeUnfinishedTables(e.dir)
+		}
 		if err != nil {
 			db.Close()
 		}
@@ -164,10 +176,19 @@ func (e *Engine) Get(dst, key []byte) ([]byte, bool, error) {
 		return dst, false, err
 	}
 	defer e.leave()
-	if value, exists, known := e.gathered.get(dst, key); known {
+	if value, exists, known := e.getUnwritten(dst, key); known {
 		return value, exists, nil
 	}
 	return get(e, e.read, dst, key)
+}
+
+// getUnwritten is Get for the batches that RocksDB doesn't have yet. known is false if they don't
+// change the key.
+func (e *Engine) getUnwritten(dst, key []byte) (value []byte, exists, known bool) {
+	if value, exists, known = e.bulk.stack().Get(dst, key); known {
+		return value, exists, true
+	}
+	return e.gathered.get(dst, key)
 }
 
 // enterView is enter for a call that opens an iterator or a snapshot.
@@ -191,9 +212,16 @@ func (e *Engine) NewIterator(lower, upper []byte) (engine.Iterator, error) {
 	if weight := e.shared.latency.sample(); weight > 0 {
 		s := newSnapshot(e)
 		defer s.Close()
-		return newLoadingIterator(s, lower, upper, weight), nil
+		return s.layers.Over(newLoadingIterator(s, lower, upper, weight), lower, upper), nil
 	}
-	return newIterator(e, nil, lower, upper, C.zankv_blocking), nil
+	return e.iterateNow(lower, upper, C.zankv_blocking), nil
+}
+
+// iterateNow returns an iterator over the current state.
+func (e *Engine) iterateNow(lower, upper []byte, way C.int) engine.Iterator {
+	var it engine.Iterator
+	layers := e.bulk.view(func() { it = newIterator(e, nil, lower, upper, way) })
+	return layers.Over(it, lower, upper)
 }
 
 // NewSnapshot implements engine.Engine.
@@ -224,6 +252,9 @@ func (e *Engine) Write(b *engine.Batch) error {
 		return err
 	}
 	e.shared.noteRow(b.Longest())
+	if done, err := e.bulk.write(b); done || err != nil {
+		return err
+	}
 	if done, err := e.gather(b); done || err != nil {
 		return err
 	}
@@ -263,9 +294,13 @@ func (e *Engine) flushEntered() error {
 	if f := e.failed.Load(); f != nil {
 		return f.err
 	}
-	if err := e.handOver(); err != nil {
+	if err := cmp.Or(e.handOver(), e.bulk.flush()); err != nil {
 		return err
 	}
+	return e.flushMemtables()
+}
+
+func (e *Engine) flushMemtables() error {
 	err := e.db.Flush(e.flush)
 	if cause := fromC(C.zankv_health_error(e.health)); cause != nil {
 		err = cause
@@ -320,6 +355,7 @@ func (e *Engine) Close() error {
 	}
 	e.life.closed = true
 	e.dropPiles()
+	e.bulk.close()
 	e.db.Close()
 	e.read.destroy()
 	C.rocksdb_writeoptions_destroy(e.write)

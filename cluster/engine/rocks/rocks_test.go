@@ -54,6 +54,12 @@ func TestConformanceWhileGathering(t *testing.T) {
 	conform(t, 0, func(e *rocks.Engine) engine.Engine { return rocks.Gathering{Engine: e} })
 }
 
+//zankv:test system
+func TestConformanceDuringABulkLoad(t *testing.T) {
+	conform(t, 0, func(e *rocks.Engine) engine.Engine { return rocks.Loading{Engine: e} })
+	conform(t, 1, func(e *rocks.Engine) engine.Engine { return rocks.Loading{Engine: e, Slowly: true} })
+}
+
 // The smaller cache keeps no block.
 //
 //zankv:test system

@@ -73,6 +73,8 @@ type Shared struct {
 	limiter *grocksdb.RateLimiter
 	budget  *grocksdb.WriteBufferManager
 	piles   [len(pileSizes)]atomic.Int64 // in use (gather.go)
+	loads   atomic.Int64                 // bulk loads (bulk.go)
+	layered atomic.Int64                 // bytes in their layers
 
 	// A read that passes both gates passes misses first.
 	misses, reads gate
@@ -124,8 +126,10 @@ func NewShared(options SharedOptions) *Shared {
 	return s
 }
 
-// MemtableBytes returns the memory that the memtables of all databases use.
-func (s *Shared) MemtableBytes() uint64 { return uint64(s.budget.MemoryUsage()) }
+// MemtableBytes returns the memory that the memtables of all databases use, and the layers that stand in for them.
+func (s *Shared) MemtableBytes() uint64 {
+	return uint64(s.budget.MemoryUsage()) + uint64(s.layered.Load())
+}
 
 // BlockCacheBytes returns the memory that the block cache uses.
 func (s *Shared) BlockCacheBytes() uint64 { return s.cache.GetUsage() }
@@ -142,7 +146,6 @@ func (s *Shared) acquire() error {
 
 // native returns a copy of RocksDB's form of the options. The caller destroys it.
 func (s *Shared) native(o Options) (*grocksdb.Options, error) {
-	o.complete()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.native[o] == nil {

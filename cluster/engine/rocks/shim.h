@@ -101,3 +101,8 @@ void zankv_iterator_destroy(zankv_iterator* it);
 // the error.
 char* zankv_size(rocksdb_t* db, const char* lower, size_t lower_length, const char* upper, size_t upper_length,
                  uint64_t* size);
+
+// Returns a writer of table files that treats the disk as a flush with these options does.
+rocksdb_sstfilewriter_t* zankv_table_create(const rocksdb_options_t* options);
+// Appends a batch that isn't empty, deletes no ranges, and has ascending keys. Returns NULL or the error.
+char* zankv_table_add(rocksdb_sstfilewriter_t* writer, const char* batch, size_t length);

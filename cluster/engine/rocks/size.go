@@ -18,7 +18,8 @@ func (e *Engine) Size(lower, upper []byte) (uint64, error) {
 	if err := e.handOver(); err != nil || bytes.Compare(lower, upper) >= 0 {
 		return 0, err
 	}
+	layered := e.bulk.stack().Size(lower, upper)
 	var size C.uint64_t
 	text := C.zankv_size(e.c, chars(lower), C.size_t(len(lower)), chars(upper), C.size_t(len(upper)), &size)
-	return uint64(size), e.failure("measure", fromC(text))
+	return layered + uint64(size), e.failure("measure", fromC(text))
 }

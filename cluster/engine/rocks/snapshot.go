@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/engine/layer"
 )
 
 // snapshot reads one state of an engine. It returns ErrClosed once it is closed, and if the engine
@@ -18,6 +19,7 @@ type snapshot struct {
 	// reads hold it, so that a concurrent Close can't free memory that they use
 	life        sync.RWMutex
 	c           *C.rocksdb_snapshot_t
+	layers      layer.Stack // on top of c
 	options     readOptions
 	open, sweep bool
 	// users counts the snapshot while it is open, and its loadingIterators. The last one frees c.
@@ -28,7 +30,8 @@ type snapshot struct {
 
 func newSnapshot(e *Engine) *snapshot {
 	e.views.Add(1)
-	s := &snapshot{engine: e, c: C.rocksdb_create_snapshot(e.c), open: true, unusable: engine.ErrClosed}
+	s := &snapshot{engine: e, open: true, unusable: engine.ErrClosed}
+	s.layers = e.bulk.view(func() { s.c = C.rocksdb_create_snapshot(e.c) })
 	s.options = newReadOptions(s.c)
 	s.users.Store(1)
 	return s
@@ -38,6 +41,9 @@ func (s *snapshot) Get(dst, key []byte) ([]byte, bool, error) { return s.get(s.o
 
 // Pack implements engine.Packer.
 func (s *snapshot) Pack(dst, prefix []byte) ([]byte, bool, error) {
+	if len(s.layers) > 0 {
+		return engine.Pack(struct{ engine.Reader }{s}, dst, prefix) // without this method, so by an iterator
+	}
 	options := s.options
 	options.pack = true
 	return s.get(options, dst, prefix)
@@ -49,6 +55,9 @@ func (s *snapshot) get(options readOptions, dst, key []byte) ([]byte, bool, erro
 	if !s.open {
 		return dst, false, s.unusable
 	}
+	if value, exists, known := s.layers.Get(dst, key); known {
+		return value, exists, nil
+	}
 	return get(s.engine, options, dst, key)
 }
 
@@ -58,13 +67,17 @@ func (s *snapshot) NewIterator(lower, upper []byte) (engine.Iterator, error) {
 	if !s.open {
 		return nil, s.unusable
 	}
+	return s.layers.Over(s.iterateBelowLayers(lower, upper), lower, upper), nil
+}
+
+func (s *snapshot) iterateBelowLayers(lower, upper []byte) engine.Iterator {
 	if s.sweep {
-		return newIterator(s.engine, s.c, lower, upper, C.zankv_sweeping), nil
+		return newIterator(s.engine, s.c, lower, upper, C.zankv_sweeping)
 	}
 	if weight := s.engine.shared.latency.sample(); weight > 0 {
-		return newLoadingIterator(s, lower, upper, weight), nil
+		return newLoadingIterator(s, lower, upper, weight)
 	}
-	return newIterator(s.engine, s.c, lower, upper, C.zankv_blocking), nil
+	return newIterator(s.engine, s.c, lower, upper, C.zankv_blocking)
 }
 
 // Sweep implements engine.Sweeper.

@@ -5,7 +5,6 @@ import "C"
 
 import (
 	"cmp"
-	"strconv"
 	"time"
 
 	"github.com/linxGnu/grocksdb"
@@ -59,9 +58,8 @@ func (u *upkeep) Debt() float64 {
 	}
 	u.debt, u.at = between(u.MemtableBytes(), u.options.MemtableBytes, u.options.MostMemtableBytes), time.Now()
 	u.each(func(e *Engine) {
-		files, _ := strconv.ParseUint(e.db.GetProperty("rocksdb.num-files-at-level0"), 10, 64)
-		u.debt = max(u.debt, between(files, usualFiles, stallFiles),
-			between(e.property("num-immutable-mem-table"), 1, stallMemtables),
+		u.debt = max(u.debt, between(e.filesAt(0), usualFiles, stallFiles),
+			between(e.property("num-immutable-mem-table")+e.bulk.waiting(), 1, stallMemtables),
 			between(e.property("estimate-pending-compaction-bytes"), stallBytes/4, stallBytes))
 	})
 	return u.debt
