@@ -30,7 +30,7 @@ func TestRowCacheBorrows(t *testing.T) {
 			return n
 		}
 		value := func(key int) string { return strings.Repeat(strconv.Itoa(key%10), size) }
-		for key := range keys {
+		for key := keys - 1; key >= 0; key-- { // ascending keys would be a bulk load, which the cache doesn't take
 			must(t, client.Set(t.Context(), strconv.Itoa(key), value(key), 0).Err())
 		}
 		if used, limit := figure("used"), figure("limit"); used <= part || limit != part+loan {

@@ -33,7 +33,9 @@ func (a *applier) prefetchLanes(lanes []*lane) {
 	var p store.Prefetcher
 	left := prefetchKeys
 	add := func(key []byte) bool {
-		a.store.Prefetch(&p, key)
+		if !a.store.Vacant(key) {
+			a.store.Prefetch(&p, key)
+		}
 		left--
 		return left > 0
 	}

@@ -24,6 +24,9 @@ func (v *flightView) Meta(key []byte) (event.Meta, bool, error) {
 		m, ok := after(&at.batch.ev.Mutations[at.mutation])
 		return m, ok, nil
 	}
+	if v.eval.applier.store.Vacant(key) {
+		return event.Meta{}, false, nil
+	}
 	m, buf, ok, err := v.eval.applier.store.LiveMeta(v.buf[:0], key)
 	if err == nil && !ok && v.eval.peers.Replicates() {
 		m, buf, ok, err = v.applied().Tombstone(buf[:0], key)

@@ -33,14 +33,15 @@ type Apply struct {
 
 	// meta rows in the batch, for the cache; recorded even while it is off, as it may be switched
 	// on before the commit
-	rows    []span
-	jobs    []span // clean-up rows in the batch
-	dropped bool   // the batch deletes a range, which invalidates all cached rows
-	soonest []byte // the first row that was written to the expiry index; empty if there is none
-	records changedRecords
-	ranked  []*ranking
-	stamp   event.Stamp
-	scratch event.Scratch
+	rows     []span
+	jobs     []span // clean-up rows in the batch
+	dropped  bool   // the batch deletes a range, which invalidates all cached rows
+	rewrites bool   // one of rows belongs to a key that existed
+	soonest  []byte // the first row that was written to the expiry index; empty if there is none
+	records  changedRecords
+	ranked   []*ranking
+	stamp    event.Stamp
+	scratch  event.Scratch
 }
 
 // projector writes rows into a batch.
@@ -152,6 +153,9 @@ func (a *Apply) Commit() error {
 	a.key = append(a.key[:0], famOwn, ownState)
 	a.row = appendState(a.row[:0], &a.state)
 	a.batch.Put(a.key, a.row)
+	if a.s.bulk.on {
+		a.batch.MarkBulk()
+	}
 	a.publishRankings()
 	a.s.loading.Lock()
 	moment := a.s.moment.Add(1)
@@ -165,6 +169,7 @@ func (a *Apply) Commit() error {
 		return a.err
 	}
 	a.refresh()
+	a.s.bulk.maybeSurvey(a.s.engine)
 	for _, j := range a.jobs {
 		a.s.queue.add(a.batch.Rep()[j.key:j.keyEnd], a.batch.Rep()[j.row:j.rowEnd])
 	}
@@ -191,6 +196,7 @@ func (a *Apply) reset() {
 	a.records.reset()
 	a.rows, a.touched, a.jobs = a.rows[:0], a.touched[:0], a.jobs[:0]
 	a.open, a.dropped, a.count, a.soonest = false, false, 0, a.soonest[:0]
+	a.rewrites = false
 	a.due = dueFields{soonest: a.due.soonest[:0]}
 }
 
@@ -205,13 +211,7 @@ func (a *Apply) refresh() {
 		s.caching = s.cache.newEpoch()
 	} else {
 		rep := a.batch.Rep()
-		for rows := range slices.Chunk(a.rows, rowcache.PrefetchKeys) {
-			a.prefetch(rows)
-			for _, r := range rows {
-				a.key = appendCacheKey(a.key[:0], s.caching, rep[r.key:r.keyEnd])
-				s.cache.rows.Set(a.key, rep[r.row:r.rowEnd])
-			}
-		}
+		a.refreshMetaRows()
 		for prefix := range a.records.each {
 			a.key = appendRecordKey(a.key[:0], s.caching, prefix)
 			s.cache.rows.Blank(a.key)
@@ -226,6 +226,30 @@ func (a *Apply) refresh() {
 		}
 	}
 	s.publishEpoch()
+}
+
+// refreshMetaRows puts the batch's meta rows into the cache. Those of a bulk load would displace rows
+// that clients read, so they only replace the entries that they outdate.
+func (a *Apply) refreshMetaRows() {
+	s, rep := a.s, a.batch.Rep()
+	// A new key has an entry only if it was once removed.
+	if s.bulk.on && !a.rewrites && s.removedIn != s.caching {
+		return
+	}
+	for rows := range slices.Chunk(a.rows, rowcache.PrefetchKeys) {
+		a.prefetch(rows)
+		for _, r := range rows {
+			a.key = appendCacheKey(a.key[:0], s.caching, rep[r.key:r.keyEnd])
+			if r.row == r.rowEnd {
+				s.removedIn = s.caching
+			}
+			if s.bulk.on {
+				s.cache.rows.Replace(a.key, rep[r.row:r.rowEnd])
+			} else {
+				s.cache.rows.Set(a.key, rep[r.row:r.rowEnd])
+			}
+		}
+	}
 }
 
 // prefetch fetches the cache's entries for rows of the batch.

@@ -36,12 +36,16 @@ func (a *Apply) project(pos event.Position, ev *event.Event) error {
 		return err
 	}
 	defer a.preloadValues(ev).Release()
+	a.s.bulk.passTime(ev.Time)
 	for i := range ev.Mutations {
 		m := &ev.Mutations[i]
 		if !a.LogOnly {
+			before := a.batch.Len()
 			if err := a.mutation(pos, i, m); err != nil {
 				return err
 			}
+			a.s.bulk.note(m, a.batch.Len()-before)
+			a.rewrites = a.rewrites || m.Before.Exists
 		}
 		a.state.Clock = max(a.state.Clock, m.Version.Time)
 	}
@@ -392,7 +396,7 @@ func (p *projector) lastRow() span {
 func (a *Apply) deleteMeta(key []byte) {
 	a.key = appendMetaKey(a.key[:0], key)
 	a.batch.Delete(a.key)
-	a.rows = append(a.rows, a.lastRemoved())
+	a.rows, a.rewrites = append(a.rows, a.lastRemoved()), true
 }
 
 // lastRemoved locates the key of the row that was just deleted in the batch.

@@ -24,6 +24,8 @@ type Store struct {
 	// being written.
 	caching uint64
 	epoch   atomic.Uint64
+	// removedIn is the last epoch in which a commit has cached the absence of a key.
+	removedIn uint64
 	// recordEpoch is like epoch, but stays during a commit (cache_records.go).
 	recordEpoch atomic.Uint64
 	stamps      recordStamps
@@ -39,6 +41,7 @@ type Store struct {
 	// Only the goroutine that applies uses these.
 	queue      cleanQueue
 	reclaiming tombstoneSweep
+	bulk       bulkLoad
 	trial      *preload.Job // see Try
 	tallies    []*tally
 	split      *Split // nil unless the namespace grows

@@ -110,7 +110,12 @@ func (c *Cache) Get(dst, key []byte) (value []byte, ok bool) {
 
 // Set copies the key and its value into the cache. If they are longer than MaxEntry, it deletes the
 // key instead.
-func (c *Cache) Set(key, value []byte) {
+func (c *Cache) Set(key, value []byte) { c.set(key, value, true) }
+
+// Replace is Set for a key that the cache has. It does nothing for other keys.
+func (c *Cache) Replace(key, value []byte) { c.set(key, value, false) }
+
+func (c *Cache) set(key, value []byte, adds bool) {
 	s, hash := c.lock(key)
 	defer s.Unlock()
 	if slot, e := s.find(hash, key); slot != nil {
@@ -119,6 +124,8 @@ func (c *Cache) Set(key, value []byte) {
 			return
 		}
 		s.remove(slot)
+	} else if !adds {
+		return
 	}
 	if len(key)+len(value) <= MaxEntry {
 		s.add(hash, key, value)
