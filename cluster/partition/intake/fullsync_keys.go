@@ -49,7 +49,9 @@ type chunkProgress struct {
 func (c *chunkCall) evaluate(b *Batch, at *store.Sender) (Ending, error) {
 	r := c.r
 	start := savepoint{mutations: len(b.Event.Mutations), own: len(b.Event.Own)}
-	c.snap = r.core.Store().Snapshot()
+	// Nothing is applied during an evaluation. A real snapshot would also make RocksDB rewrite the
+	// files that it ingests meanwhile.
+	c.snap = r.core.Store().Live(nil)
 	err := c.open(b, at)
 	if err == nil {
 		err = c.steps(b, at)

@@ -2,7 +2,6 @@ package intake
 
 import (
 	"context"
-	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine/preload"
@@ -141,8 +140,11 @@ func (c *rangeCall) refusal(held *knownSender) error {
 // refuseTypes refuses changes that the format in which this cluster writes events doesn't have.
 func (r *Receiver) refuseTypes(at *store.Sender, changes []event.Mutation) error {
 	format := r.core.Open().Event.Format
-	i := slices.IndexFunc(changes, func(m event.Mutation) bool { return m.Format() > max(format, 1) })
-	if i < 0 {
+	i := 0 // slices.IndexFunc would copy each mutation, which is large
+	for i < len(changes) && changes[i].Format() <= max(format, 1) {
+		i++
+	}
+	if i == len(changes) {
 		return nil
 	}
 	if changes[i].Type == event.TypeHash {
