@@ -281,7 +281,7 @@ func (w *writer) write(beforeSync bool) error {
 	for int64(len(w.buf)) < size {
 		w.buf = append(w.buf, 0)
 	}
-	if w.off+size > w.active.size {
+	if w.off+size > w.active.size || w.l.keeper.replaces(w.active) {
 		if err := w.rotate(size); err != nil {
 			return err
 		}
@@ -309,6 +309,7 @@ func (w *writer) write(beforeSync bool) error {
 	w.active.written.Store(w.off)
 	w.first, w.dirty, w.unsynced = false, true, w.unsynced+size
 	w.l.stats.frame(size)
+	w.l.keeper.bulk.note(start, size, w.active.size-w.off, w.active.size)
 	w.buf = w.buf[:frameHeaderSize]
 	if durable {
 		return w.noteSync(start)

@@ -7,16 +7,8 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
-	"time"
 
 	"github.com/zankv/zankv/cdc/base/wakeup"
-)
-
-// A new segment is filled with zeros in pieces of zeroPiece bytes. The pauses of zeroPause between
-// them leave the disk to the log.
-const (
-	zeroPiece = 256 << 10
-	zeroPause = 2 * time.Millisecond
 )
 
 // spare is a file that is not part of the log.
@@ -24,6 +16,7 @@ type spare struct {
 	name string
 	f    File
 	size int64
+	raw  bool // see segment.raw
 }
 
 // keeper owns the goroutine that prepares the next segment, so that Append seldom waits for
@@ -56,6 +49,7 @@ type keeper struct {
 	synced  func() uint64
 	disk    *disk
 	retirer retirer
+	bulk    bulkMeter
 
 	mu struct {
 		sync.Mutex
@@ -209,7 +203,7 @@ func (k *keeper) prepare() (*segment, error) {
 		k.poison(err)
 		return nil, errors.Join(err, s.f.Close())
 	}
-	next := &segment{id: id, name: name, f: s.f, size: s.size, seed: seed(id), disk: k.disk}
+	next := &segment{id: id, name: name, f: s.f, size: s.size, raw: s.raw, seed: seed(id), disk: k.disk}
 	next.written.Store(segmentHeaderSize)
 	return next, nil
 }
@@ -242,40 +236,9 @@ func (k *keeper) acquireSpare() (*spare, error) {
 		return nil, k.discardSpare(s, fmt.Errorf("allocate %d bytes for %s: %w", k.size, name, err))
 	}
 	if k.prezero {
-		if err := k.zero(f, name); err != nil {
+		if err := k.zero(s); err != nil {
 			return nil, k.discardSpare(s, fmt.Errorf("zero %s: %w", name, err))
 		}
 	}
 	return s, nil
-}
-
-// zero writes a new file's blocks once, because a sync over written blocks needs no journal commit
-// and takes half the time. It writes in pieces with pauses, so that the log's own syncs don't queue
-// behind it. It stops as soon as an Append waits, since it is only an optimisation.
-func (k *keeper) zero(f File, name string) error {
-	piece, direct := make([]byte, zeroPiece), openDirect(f, name)
-	defer direct.close()
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for off := int64(segmentHeaderSize); off < k.size; off += zeroPiece {
-		<-timer.C
-		k.mu.Lock()
-		stop := k.mu.wanted || k.mu.closing
-		k.mu.Unlock()
-		if stop {
-			return nil
-		}
-		zeros := piece[:min(zeroPiece, k.size-off)]
-		done, err := direct.write(zeros, off, k.size)
-		if !done && err == nil {
-			if _, err = f.WriteAt(zeros, off); err == nil {
-				err = f.Sync()
-			}
-		}
-		if err != nil {
-			return err
-		}
-		timer.Reset(zeroPause)
-	}
-	return nil
 }

@@ -26,6 +26,8 @@ type segment struct {
 	disk *disk
 	size int64
 	seed uint32
+	// raw says that a bulk load has kept the file from being filled with zeros.
+	raw bool
 	// start is the size of all earlier segments, counted from the oldest one at Open. A side file has 0.
 	start int64
 	// side says that this is a side file. entryBytes is the size of its entries, retained or not.
