@@ -1,6 +1,7 @@
 package backupdir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -325,10 +326,16 @@ type Content struct {
 
 // Check reads a file of the backup to its end. It returns an error if the file is damaged. read
 // gets the number of bytes read, now and then.
-func (b *Backup) Check(f *File, read func(bytes int64)) (c Content, err error) {
-	if err := b.checksums(f); err != nil {
-		return c, err
-	}
+func (b *Backup) Check(f *File, read func(bytes int64)) (Content, error) {
+	// One file's SHA-256 can use only one core, and takes longer than all else.
+	compared := make(chan error)
+	go func() { compared <- b.checksums(f) }()
+	c, err := b.checkRecords(f, read)
+	// A wrong checksum explains whatever the records lack.
+	return c, cmp.Or(<-compared, err)
+}
+
+func (b *Backup) checkRecords(f *File, read func(bytes int64)) (c Content, err error) {
 	in, err := b.Open(f)
 	if err != nil {
 		return c, err

@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	batchBytes = 64 << 10
+	// A node runs up to 128 KiB or 1024 commands of a connection at once. A batch stays just below that.
+	batchBytes, batchCommands = 112 << 10, 1000
 	// unanswered is the number of batches that a connection may have sent without an answer.
 	unanswered  = 16
 	replyWithin = time.Minute
@@ -51,15 +52,21 @@ type op struct {
 type batch struct {
 	data []byte
 	ops  []op
+	// answered gets the time at which all commands were answered, or have failed.
+	answered chan time.Time
 }
 
-// conn is a connection that sends commands without waiting for their answers. One goroutine sends,
-// and another reads the answers.
+// full reports whether the batch should be sent.
+func (b *batch) full() bool { return len(b.data) >= batchBytes || len(b.ops) >= batchCommands }
+
+// conn is a connection that sends commands without waiting for their answers. One goroutine adds
+// commands, the sender writes them, and a third reads the answers.
 type conn struct {
-	net  net.Conn
-	next batch
-	sent chan batch
-	over chan struct{} // closed when the reader has ended
+	net    net.Conn
+	sender *sender
+	next   batch
+	sent   chan *batch
+	over   chan struct{} // closed when the reader has ended
 
 	open sync.WaitGroup // batches without an answer
 	mu   struct {
@@ -69,8 +76,8 @@ type conn struct {
 	}
 }
 
-func newConn(socket net.Conn) *conn {
-	c := &conn{net: socket, sent: make(chan batch, unanswered), over: make(chan struct{})}
+func newConn(socket net.Conn, s *sender) *conn {
+	c := &conn{net: socket, sender: s, sent: make(chan *batch, unanswered), over: make(chan struct{})}
 	go c.read()
 	return c
 }
@@ -80,7 +87,7 @@ func newConn(socket net.Conn) *conn {
 var errPassword = errors.New("wrong password")
 
 // dial connects to a node and binds the connection to the namespace, so that keys have no prefix.
-func dial(address string, o *Options) (*conn, error) {
+func dial(address string, o *Options, s *sender) (*conn, error) {
 	login, err := direct.LoginAt(address, o.Password)
 	if err != nil {
 		return nil, err
@@ -96,7 +103,7 @@ func dial(address string, o *Options) (*conn, error) {
 	if err != nil {
 		return nil, &passing{err}
 	}
-	c := newConn(socket)
+	c := newConn(socket, s)
 	user, password := login.Auth(database.Home(o.Namespace, o.NewDatabase))
 	c.command("AUTH", nil, []byte(user), []byte(password))
 	if o.NewDatabase != 0 {
@@ -154,8 +161,14 @@ func (c *conn) flush() {
 	}
 	b := c.next
 	c.next = batch{data: make([]byte, 0, batchBytes+batchBytes/4), ops: make([]op, 0, len(b.ops))}
+	b.answered = make(chan time.Time, 1)
 	c.open.Add(1)
-	c.sent <- b
+	c.sent <- &b
+	c.sender.ready <- addressed{c, &b}
+}
+
+// write is the sender's part of flush.
+func (c *conn) write(b *batch) {
 	c.net.SetWriteDeadline(time.Now().Add(replyWithin))
 	if _, err := c.net.Write(b.data); err != nil {
 		c.fail(&passing{err})
@@ -206,11 +219,12 @@ func (c *conn) read() {
 	in := bufio.NewReaderSize(c.net, 16<<10)
 	for b := range c.sent {
 		if c.failed() == nil {
-			if err := c.answers(in, &b); err != nil {
+			if err := c.answers(in, b); err != nil {
 				c.fail(err)
 				c.net.Close() // so that the sender doesn't wait either
 			}
 		}
+		b.answered <- time.Now()
 		c.open.Done()
 	}
 }

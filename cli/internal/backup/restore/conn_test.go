@@ -42,7 +42,9 @@ func TestJudge(t *testing.T) {
 
 func TestConn(t *testing.T) {
 	s := pairtest.NewSide(t, "dc-a", 2)
-	c, err := dial(s.Client.Options().Addr, &Options{Namespace: pairtest.Namespace})
+	sender := startSender()
+	defer sender.stop()
+	c, err := dial(s.Client.Options().Addr, &Options{Namespace: pairtest.Namespace}, sender)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +76,7 @@ func TestConn(t *testing.T) {
 	if err := c.wait(); err == nil {
 		t.Error("the error was forgotten")
 	}
-	if _, err := dial(s.Client.Options().Addr, &Options{Namespace: "nope"}); !errors.Is(err, errPassword) {
+	if _, err := dial(s.Client.Options().Addr, &Options{Namespace: "nope"}, sender); !errors.Is(err, errPassword) {
 		t.Error(err)
 	}
 }
@@ -86,7 +88,9 @@ func TestCloseAwaitsAnswers(t *testing.T) {
 			ours, node := net.Pipe()
 			go func() { _, _ = io.Copy(io.Discard, node) }()
 			defer time.AfterFunc(delay, func() { _, _ = io.WriteString(node, ":1\r\n") }).Stop()
-			c, began := newConn(ours), time.Now()
+			sender := startSender()
+			defer sender.stop()
+			c, began := newConn(ours, sender), time.Now()
 			c.command("RPUSH", []byte("list"), []byte("item"))
 			c.flush()
 			if c.close(); time.Since(began) != want {

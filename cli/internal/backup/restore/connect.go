@@ -27,6 +27,9 @@ func (r *run) connect() error {
 
 // connectUpTo opens connections until there are n.
 func (r *run) connectUpTo(n int) error {
+	if r.sender == nil {
+		r.sender = startSender()
+	}
 	conns, errs := make([]*conn, n), make([]error, n)
 	var dialing sync.WaitGroup
 	for i := len(r.conns); i < n; i++ {
@@ -41,7 +44,7 @@ func (r *run) connectOne(i int) (*conn, error) {
 	var failed error
 	refused := 0
 	for j := range r.nodes {
-		c, err := dial(r.nodes[(i+j)%len(r.nodes)], r.Options)
+		c, err := dial(r.nodes[(i+j)%len(r.nodes)], r.Options, r.sender)
 		if err == nil {
 			return c, nil
 		}
@@ -69,7 +72,10 @@ func (r *run) disconnect() {
 		closing.Go(c.close)
 	}
 	closing.Wait()
-	r.conns = nil
+	if r.sender != nil {
+		r.sender.stop()
+	}
+	r.conns, r.sender = nil, nil
 }
 
 // of returns the connection for a key.

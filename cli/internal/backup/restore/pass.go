@@ -30,8 +30,11 @@ type pass struct {
 	counts Counts           // of the window
 	window int              // bytes of records since the last wait
 	waited time.Time
+	unique bool // the file has no key twice
+	turn   int  // counts the full batches
 
 	// Of the current key:
+	conn          *conn
 	key           []byte
 	skip, claimed bool
 	items         int64  // of a list or stream, those that were sent
@@ -49,6 +52,7 @@ func (p *pass) write(ctx context.Context) error {
 	}
 	defer in.Close()
 	p.header, p.waited, p.key = in.header, time.Now(), []byte{}
+	p.unique = in.file.Facts != ""
 	for {
 		rec, at, err := in.next()
 		if errors.Is(err, io.EOF) || err == nil && !at.before(p.end) {
@@ -118,6 +122,10 @@ func (p *pass) settle(ctx context.Context, at place) error {
 // begin decides whether a key is written, given its first record.
 func (p *pass) begin(ctx context.Context, key []byte, rec *backupfmt.Record, at place) error {
 	p.key, p.skip, p.items = append(p.key[:0], key...), false, 0
+	// A file of the original tool may repeat a key. Its last value must win, so it needs the same connection.
+	if p.conn = p.conns[p.turn%len(p.conns)]; !p.unique {
+		p.conn = p.of(key)
+	}
 	switch {
 	case p.skipped[keyAt{at.File, at.Offset}]:
 		p.skip = true
@@ -135,7 +143,7 @@ func (p *pass) record(rec *backupfmt.Record) error {
 	if p.skip {
 		return nil
 	}
-	c := p.of(p.key)
+	c := p.conn
 	before := len(c.next.data)
 	switch {
 	case p.header.Type == backupfmt.KV:
@@ -148,8 +156,9 @@ func (p *pass) record(rec *backupfmt.Record) error {
 		p.more(c, rec)
 	}
 	p.window += len(c.next.data) - before
-	if len(c.next.data) >= batchBytes {
+	if c.next.full() {
 		c.flush()
+		p.turn++
 		return c.failed()
 	}
 	return nil
@@ -165,7 +174,7 @@ func (p *pass) claim(ctx context.Context, at place) error {
 	if p.claimed = p.Record.Claimed(p.Namespace, p.key); p.claimed {
 		return nil
 	}
-	exists, err := p.of(p.key).exists(p.key)
+	exists, err := p.conn.exists(p.key)
 	if err != nil {
 		return err
 	}

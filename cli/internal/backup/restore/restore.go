@@ -3,8 +3,8 @@
 //
 // Model. First every file is read to its end and checked: nothing is written if one is damaged.
 // The nodes tell their limits (AskLimits), so keys that they would refuse are known in advance.
-// Then the files are restored one after the other, over several connections. A key always takes
-// the same connection, so its commands stay in order.
+// Then the files are restored one after the other, over several connections. All commands of a
+// key take the same connection, so they stay in order.
 //
 //	string                  SET key value PXAT expiry
 //	collection              RESTORE key expiry payload REPLACE ABSTTL
@@ -146,6 +146,7 @@ type run struct {
 	nodes    []string // addresses of Redis ports
 	admitted bool     // the password was right
 	conns    []*conn
+	sender   *sender // nil while disconnected
 	pace     *pace
 	progress *Progress
 }

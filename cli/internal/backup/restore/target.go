@@ -43,7 +43,9 @@ func AskLimits(o Options, top *replaypb.TopologyResponse) (l Limits, err error) 
 
 // ask lowers the limits to those of a node.
 func (l *Limits) ask(address string, o *Options) error {
-	c, err := dial(address, o)
+	s := startSender()
+	defer s.stop()
+	c, err := dial(address, o, s)
 	if err != nil {
 		return err
 	}
