@@ -71,6 +71,15 @@ func OneAddress(a, b string) (string, error) {
 	return cmp.Or(a, b), nil
 }
 
+// CheckReachable returns an error for a broadcast address that stands for all addresses.
+func CheckReachable(host string) error {
+	if net.ParseIP(host).IsUnspecified() {
+		return fmt.Errorf("broadcast_address %s leads every other process to its own machine: "+
+			"give the address by which they reach this one", host)
+	}
+	return nil
+}
+
 // AddressOf returns the first address of a network interface.
 func AddressOf(broadcastInterface string) (string, error) {
 	i, err := net.InterfaceByName(broadcastInterface)

@@ -2,6 +2,7 @@ package configfile
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,7 +19,7 @@ import (
 func Decode(b []byte, c any, ignore []string) (ignored []string, err error) {
 	var wrapped map[string]json.RawMessage
 	if err := json.Unmarshal(b, &wrapped); err != nil {
-		return nil, explain(b, err)
+		return nil, explain(b, c, err)
 	}
 	if inner, ok := wrapped["server_conf"]; ok {
 		if delete(wrapped, "server_conf"); len(wrapped) > 0 {
@@ -28,7 +29,7 @@ func Decode(b []byte, c any, ignore []string) (ignored []string, err error) {
 		b = append(lineEnds(b[:bytes.Index(b, inner)]), inner...)
 	}
 	b, ignored = normalize(b, "", ignore)
-	return ignored, explain(b, decodeStrictly(b, c))
+	return ignored, explain(b, c, decodeStrictly(b, c))
 }
 
 // DecodeValues is Decode for the content of a file in another format.
@@ -42,7 +43,7 @@ func DecodeValues(values map[string]any, c any, ignore []string) (ignored []stri
 	if u, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return nil, fmt.Errorf("key %s: got a value of type %s, want %s", keyOf(u), u.Value, wanted(u))
 	}
-	return ignored, explain(b, err)
+	return ignored, explain(b, c, err)
 }
 
 func decodeStrictly(b []byte, c any) error {
@@ -51,7 +52,7 @@ func decodeStrictly(b []byte, c any) error {
 	if err := d.Decode(c); err != nil {
 		return err
 	}
-	return textfile.CheckJSON(b, c)
+	return cmp.Or(textfile.CheckJSON(b, c), expandPaths(c))
 }
 
 // normalize returns valid JSON without the members in ignore, and their keys. Sizes and durations become
@@ -92,20 +93,21 @@ func normalize(object []byte, prefix string, ignore []string) (kept []byte, igno
 func lineEnds(text []byte) []byte { return bytes.Repeat([]byte("\n"), bytes.Count(text, []byte("\n"))) }
 
 // explain rewrites encoding/json's errors for operators.
-func explain(b []byte, err error) error {
+func explain(b []byte, c any, err error) error {
 	if err == nil {
 		return nil
 	}
-	if s, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return fmt.Errorf("line %d: %w", line(b, s.Offset), err)
-	}
 	if u, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return fmt.Errorf("line %d: key %s: got a JSON %s, want %s", line(b, u.Offset), keyOf(u), u.Value, wanted(u))
+		return fmt.Errorf("line %d: key %s: got a JSON %s, want %s",
+			textfile.Line(b, u.Offset), keyOf(u), u.Value, wanted(u))
 	}
-	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
+	switch name, meant := textfile.UnknownKey(err, c); {
+	case meant != "":
+		return fmt.Errorf("unknown key %s: did you mean %q?", name, meant)
+	case name != "":
 		return fmt.Errorf("unknown key %s: remove it, or see the keys in the manual, under Configuration", name)
 	}
-	return err
+	return textfile.ExplainJSON(b, err)
 }
 
 // keyOf returns the key with the wrong type, without the names of embedded structs before it.
@@ -115,8 +117,4 @@ func keyOf(u *json.UnmarshalTypeError) string {
 		parts = parts[1:]
 	}
 	return strings.Join(parts, ".")
-}
-
-func line(b []byte, offset int64) int {
-	return 1 + bytes.Count(b[:min(int(offset), len(b))], []byte("\n"))
 }

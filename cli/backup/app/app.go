@@ -106,7 +106,8 @@ func types(list string) ([]backupfmt.Type, error) {
 
 func run(c *cli.Context) error {
 	if c.Args().Present() {
-		return failure.Misuse(fmt.Errorf("%q is neither an option nor a command; see backup --help", c.Args().First()))
+		return failure.New(failure.Usage, program.LikelyCommand(c),
+			"%q is neither an option nor a command; see backup --help", c.Args().First())
 	}
 	kinds, err := types(c.String("type"))
 	if err != nil {

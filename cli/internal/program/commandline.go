@@ -10,6 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/base/duration"
+	"github.com/zankv/zankv/cdc/base/home"
 )
 
 // givenOption is an option of a command line, with the values of all its occurrences under any name.
@@ -29,8 +30,8 @@ type invocation struct {
 }
 
 // normalize rewrites a command line for the library, which keeps only the last value of an option, ignores
-// options before a subcommand, and knows neither days nor sizes. Each value that the result lacks has a
-// warning.
+// options before a subcommand, and knows neither days, sizes nor ~. Each value that the result lacks has
+// a warning.
 func normalize(app *cli.App, args []string) (normal, warnings []string, err error) {
 	line, ok := splitCommandLine(app, args)
 	if !ok {
@@ -53,7 +54,7 @@ func normalize(app *cli.App, args []string) (normal, warnings []string, err erro
 			warnings = append(warnings, warning)
 		}
 		for _, value := range values {
-			if value, err = convertUnits(o.Flag, value); err != nil {
+			if value, err = convert(o.Flag, value); err != nil {
 				return nil, nil, fmt.Errorf("--%s: %w", o.Names()[0], err)
 			}
 			normal = append(normal, "--"+o.Names()[0]+"="+value)
@@ -127,9 +128,26 @@ func placeholderOf(option cli.Flag) string {
 	return strings.Trim(placeholder.FindString(option.(cli.DocGenerationFlag).GetUsage()), "`")
 }
 
-// convertUnits returns a duration, or an integer with the placeholder BYTES, in the library's syntax.
-func convertUnits(option cli.Flag, value string) (string, error) {
+// pathPlaceholders mark the options whose value is a path. In place of an address, some take a backup or an archive.
+var pathPlaceholders = []string{"FILE", "DIRECTORY", "DIR", "PATH", "URI", "URL", "HOST:GRPC[,…]"}
+
+// ExpandPaths expands ~ in a path, or in each of several with commas between them. A shell doesn't do
+// that behind = or a comma.
+func ExpandPaths(value string) (_ string, err error) {
+	paths := strings.Split(value, ",")
+	for i := 0; i < len(paths) && err == nil; i++ {
+		paths[i], err = home.Expand(paths[i])
+	}
+	return strings.Join(paths, ","), err
+}
+
+// convert returns a duration, a path, or an integer with the placeholder BYTES, as the library takes it.
+func convert(option cli.Flag, value string) (string, error) {
 	switch option.(type) {
+	case *cli.StringFlag, *cli.StringSliceFlag:
+		if slices.Contains(pathPlaceholders, placeholderOf(option)) {
+			return ExpandPaths(value)
+		}
 	case *cli.DurationFlag:
 		d, err := duration.Parse(value)
 		return d.String(), err

@@ -16,9 +16,11 @@ func TestNormalize(t *testing.T) {
 			&cli.StringFlag{Name: "password", Usage: "`PASSWORD`"}, &cli.StringFlag{Name: "uri"},
 			&cli.IntFlag{Name: "qps"}, &cli.BoolFlag{Name: "json"},
 			&cli.DurationFlag{Name: "wait"}, &cli.Int64Flag{Name: "rate", Usage: "`BYTES`"},
+			&cli.StringFlag{Name: "cert", Usage: "`FILE`"},
 		},
 		Commands: []*cli.Command{{Name: "sub", Flags: []cli.Flag{&cli.IntFlag{Name: "qps"}}}},
 	}
+	t.Setenv("HOME", "/home/ada")
 	const last = " is given 2 times: the last value counts"
 	const refused = " is given 2 times, but takes one value: run the command once for each"
 	for _, c := range [][3]string{
@@ -45,6 +47,7 @@ func TestNormalize(t *testing.T) {
 		{"--qps", "--qps"},
 		{"--wait 1d --rate 1.5KiB", "--wait=24h0m0s --rate=1536"},
 		{"--rate 0x10", "--rate=0x10"},
+		{"--cert=~/a,~/b --password=~/c", "--cert=/home/ada/a,/home/ada/b --password=~/c"},
 		{"--wait 7", "", `--wait: "7": want a duration with a unit, as 90s, 15m, 36h or 7d`},
 	} {
 		args, said, err := normalize(a, strings.Fields("x "+c[0]))

@@ -1,7 +1,6 @@
 package program
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -71,7 +70,8 @@ func ConfirmName(c *cli.Context, name, warning string) error {
 // NoArguments returns an error if there are arguments besides the options.
 func NoArguments(c *cli.Context) error {
 	if c.Args().Present() {
-		return failure.Misuse(fmt.Errorf("%s: unexpected argument %q: want only options", c.Command.Name, c.Args().First()))
+		return failure.New(failure.Usage, LikelyCommand(c),
+			"%s: unexpected argument %q: want only options", c.Command.Name, c.Args().First())
 	}
 	return nil
 }

@@ -78,6 +78,11 @@ func Prepare(app *cli.App) *cli.App {
 // Frame gives an app --version, and the commands version and completion. Prepare includes it.
 func Frame(app *cli.App) *cli.App {
 	app.Version = cmp.Or(app.Version, Version())
+	Each(app.Commands, func(c *cli.Command) {
+		if c.Action == nil {
+			c.Action = group
+		}
+	})
 	app.Commands = append(app.Commands, versionCommand(), completionCommand(app.Name))
 	return app
 }
@@ -94,7 +99,7 @@ func Dispatch(ctx context.Context, app *cli.App, args []string) error {
 	for _, warning := range warnings {
 		Warn(app, warning)
 	}
-	return app.RunContext(ctx, args)
+	return withLikelyOption(app.RunContext(ctx, args), app, args)
 }
 
 // Warn prints a warning on standard error.
@@ -147,7 +152,7 @@ func misuse(_ *cli.Context, err error, _ bool) error { return failure.Misuse(err
 // group is the action of a command that only has subcommands. It prints the help.
 func group(c *cli.Context) error {
 	if c.Args().Present() {
-		return failure.Misuse(fmt.Errorf("there is no command %q; see %s --help", c.Args().First(), c.Command.HelpName))
+		return UnknownCommand(c)
 	}
 	if c.Command.HelpName == c.App.HelpName {
 		return cli.ShowAppHelp(c)

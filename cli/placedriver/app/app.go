@@ -7,7 +7,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/placedriver/config"
 )
@@ -42,7 +41,7 @@ Exit codes:
 	app.Action = func(c *cli.Context) error {
 		switch {
 		case c.Args().Present():
-			return failure.Misuse(unknownCommand(c.Args().First()))
+			return program.UnknownCommand(c)
 		case c.NumFlags() == 0:
 			return cli.ShowAppHelp(c)
 		}

@@ -71,6 +71,23 @@ func TestSyncKeys(t *testing.T) {
 	}
 }
 
+func TestSyncFileOfANewcomer(t *testing.T) {
+	t.Setenv("HOME", "/home/ada")
+	file := filepath.Join(t.TempDir(), "sync.json")
+	for text, want := range map[string]string{
+		`{"tls-ca":"~/ca"}`: "/home/ada/ca", `{"tagret":"b:1"}`: `did you mean "target"?`,
+		`{"name":"n",}`: "JSON has no comma before }", "# links\n{}": "JSON has no comments",
+	} {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s := &settings{}
+		if err := s.read(file); s.CA != want && (err == nil || !strings.Contains(err.Error(), want)) {
+			t.Errorf("%s: got %q, %v; want %s", text, s.CA, err, want)
+		}
+	}
+}
+
 func TestSyncSettings(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "sync.json")
 	text := `{"source": ["a:1", "a:2"], "target": "b:1, b:2", "namespace": "x,y", "bandwidth": "1MiB", "memory": "16MiB", "compression": "none", "http": ":1", "redefine": true}`

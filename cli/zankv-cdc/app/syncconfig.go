@@ -143,15 +143,27 @@ func (s *settings) read(path string) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err := d.Decode(s); err != nil {
+		if _, syntax := errors.AsType[*json.SyntaxError](err); syntax {
+			return fmt.Errorf("%s: %w", path, textfile.ExplainJSON(b, err))
+		}
+		hint := ""
+		if _, meant := textfile.UnknownKey(err, s); meant != "" {
+			hint = fmt.Sprintf("; did you mean %q?", meant)
+		}
 		return fmt.Errorf("%s: %w; the keys are source, target, namespace, name, bandwidth, compression, memory, "+
 			"proxy, http, pprof, redefine, settings, http-tls, tls-ca, tls-cert, tls-key, tls-except, "+
-			"operator-token-file", path, err)
+			"operator-token-file%s", path, err, hint)
 	}
 	if d.More() {
 		return fmt.Errorf("%s: unexpected text after the JSON object", path)
 	}
 	if err := textfile.CheckJSON(b, s); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
+	}
+	for _, files := range []*string{&s.CA, &s.Cert, &s.Key, &s.TokenFile} {
+		if *files, err = program.ExpandPaths(*files); err != nil {
+			return fmt.Errorf("%s: %w", path, err)
+		}
 	}
 	return nil
 }

@@ -137,6 +137,15 @@ func TestLimitsThatAreNotSet(t *testing.T) {
 	}
 }
 
+func TestPathsInTheHomeDirectory(t *testing.T) {
+	t.Setenv("HOME", "/home/ada")
+	c, err := Parse([]byte(`{"cluster_id":"c","etcd_cluster_addresses":"http://127.0.0.1:2379","data_dir":"~/d",` +
+		`"broadcast_address":"127.0.0.1","audit_log_file":"~/audit"}`))
+	if err != nil || c.DataDir != "/home/ada/d" || c.AuditLogFile != "/home/ada/audit" {
+		t.Errorf("got %+v, %v", c, err)
+	}
+}
+
 // TestErrors checks that each error names its key, so that an operator finds it.
 func TestErrors(t *testing.T) {
 	for text, want := range map[string]string{
@@ -147,6 +156,10 @@ func TestErrors(t *testing.T) {
 		`{` + least + `,"keep_wall":80}`: `unknown key "keep_wall"`,
 		`{` + least + `,"rocksdb_opts":{"blocks":1}}`:                      `unknown key "blocks"`,
 		"{" + least + ",\n\"tick_ms\":\"fast\"}":                           "line 2: key tick_ms",
+		`{` + least + `,"data_dri":"d"}`:                                   `unknown key "data_dri": did you mean "data_dir"?`,
+		`{` + least + `,"rocksdb_opts":{"blok_cache":1}}`:                  `did you mean "block_cache"?`,
+		"{" + least + ",\n// the tick\n\"tick_ms\":50}":                    "line 2: JSON has no comments",
+		"{" + least + ",\n\"allow\":[\"all\",\n]}":                         "line 2: JSON has no comma before ]",
 		`{` + least + `,"tick_ms":1}`:                                      "tick_ms is 1: want 10 to 10000",
 		`{` + least + `,"namespace_ports":{"a":null}}`:                     "key namespace_ports.a has a null",
 		`{` + least + `,"redis_api_port":null}`:                            "key redis_api_port has a null",

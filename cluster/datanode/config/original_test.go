@@ -46,7 +46,7 @@ func TestErrorsBesideOriginalKeys(t *testing.T) {
 		`"rocksdb_opts":{"block_siz":1}`: `unknown key "block_siz"`,
 		`"max_batch":"x"`:                "line 5: key max_batch: got a JSON string, want int",
 		`"rocksdb_opts":{"block_size":` + "\n" + `1,"block_cache":""}`: "line 6: key rocksdb_opts.block_cache: got",
-		`"keep_wal":1,`: "line 5: invalid character",
+		`"keep_wal":1,`: "line 5: JSON has no comma before }",
 	} {
 		text := "{\r\n\"server_conf\": {\r\n\"namespaces\": [\r\n]," + least + ",\r\n" + keys + "}}"
 		if _, err := Parse([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
