@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"strconv"
@@ -13,25 +14,13 @@ import (
 // listen opens all of the node's ports. If one can't be opened, it closes the others.
 func listen(conf *config.Config) (l datanode.Listeners, err error) {
 	var open []net.Listener
-	on := func(address string) (ln net.Listener) {
-		if err != nil {
-			return nil
-		}
-		if ln, err = net.Listen("tcp", address); err == nil {
+	keep := func(ln net.Listener, failed error) net.Listener {
+		if err = cmp.Or(err, failed); failed == nil {
 			open = append(open, ln)
 		}
 		return ln
 	}
-	bound := func(key string, port int) net.Listener {
-		var all []net.Listener
-		for _, address := range conf.Bind.Of(key) {
-			all = append(all, on(net.JoinHostPort(address, strconv.Itoa(port))))
-		}
-		if err != nil || len(all) == 1 {
-			return all[0]
-		}
-		return join(all)
-	}
+	bound := func(key string, port int) net.Listener { return keep(listenOn(conf.Bind.Of(key), port)) }
 	byNamespace := func(key string, ports map[string]int) map[string]net.Listener {
 		m := make(map[string]net.Listener)
 		for ns, port := range ports {
@@ -44,7 +33,7 @@ func listen(conf *config.Config) (l datanode.Listeners, err error) {
 	l.Redis = bound("redis_api_port", conf.RedisPort)
 	l.HTTP = bound("http_api_port", conf.HTTPPort)
 	l.GRPC = bound("grpc_api_port", conf.GRPCPort)
-	l.Raft = on(conf.RaftListen())
+	l.Raft = keep(net.Listen("tcp", conf.RaftListen()))
 	l.Namespace, l.Cluster = byNamespace("namespace_ports", conf.NamespacePorts), byNamespace("cluster_ports", conf.ClusterPorts)
 	l.Sentinel = byNamespace("sentinel_ports", conf.SentinelPorts)
 	if err != nil {
@@ -53,6 +42,25 @@ func listen(conf *config.Config) (l datanode.Listeners, err error) {
 		}
 	}
 	return l, err
+}
+
+// listenOn opens one port at each of some addresses.
+func listenOn(addresses []string, port int) (net.Listener, error) {
+	var all []net.Listener
+	for _, address := range addresses {
+		ln, err := net.Listen("tcp", net.JoinHostPort(address, strconv.Itoa(port)))
+		if err != nil {
+			for _, ln := range all {
+				err = errors.Join(err, ln.Close())
+			}
+			return nil, err
+		}
+		all = append(all, ln)
+	}
+	if len(all) == 1 {
+		return all[0], nil
+	}
+	return join(all), nil
 }
 
 // joined accepts the connections of several listeners. Its address is the first one's.

@@ -3,10 +3,13 @@ package main
 import (
 	"errors"
 	"fmt"
+	"syscall"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zankv/zankv/cdc/base/filelock"
 	"github.com/zankv/zankv/cli/internal/cdc/doctor"
+	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cluster/local"
 	"github.com/zankv/zankv/cluster/monitoring/loglevel"
@@ -18,7 +21,7 @@ const privateNetworks = "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7"
 
 const localDescription = `Prints "ready" and the addresses when the cluster serves. The first address is for ordinary Redis
 clients. Ctrl-C or SIGTERM stops the cluster. After a restart on the same directory, every acknowledged write is
-still there. Node i, counted from 0, adds 10·i to each port.
+still there. Each further node adds 10 to the ports of the one before.
 
 With more than one partition (the default is 4), zankv-cdc tail --partition 0 prints nothing for most keys, and most
 job queues fail with CROSSSLOT. With --partitions 1, applications see a single Redis.
@@ -94,6 +97,15 @@ func localCommand() *cli.Command {
 	}
 }
 
+// withSecondCluster adds the remedy to an error that another local cluster may have caused.
+func withSecondCluster(err error) error {
+	if !errors.Is(err, syscall.EADDRINUSE) && !errors.Is(err, filelock.ErrHeld) {
+		return err
+	}
+	return failure.New(failure.Error, "if a cluster runs already, stop it, or start this one beside it with "+
+		"--port-offset 100 --data-dir data/dc-b --cluster-id dc-b", "%w", err)
+}
+
 func runLocal(c *cli.Context) error {
 	if c.Args().Present() {
 		return fmt.Errorf("local takes no arguments; got %q", c.Args().Slice())
@@ -135,7 +147,7 @@ func runLocal(c *cli.Context) error {
 		ClockOffset: offset, Version: program.Version(), Logger: logger(level), LogLevel: level, TLS: c.Bool("tls"),
 	})
 	if err != nil {
-		return err
+		return withSecondCluster(err)
 	}
 	printReady(c, cluster)
 	err = cluster.Wait(c.Context)

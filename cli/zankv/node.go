@@ -21,6 +21,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/systemd"
 	"github.com/zankv/zankv/cluster/auth/access"
+	"github.com/zankv/zankv/cluster/configfile"
 	"github.com/zankv/zankv/cluster/datanode"
 	"github.com/zankv/zankv/cluster/datanode/config"
 	"github.com/zankv/zankv/cluster/datanode/scrub"
@@ -86,7 +87,7 @@ const startedAfter = 5 * time.Second
 // runNode runs one data node until a signal stops it. Without --config it prints the help.
 func runNode(c *cli.Context) (err error) {
 	if c.Args().Present() {
-		return fmt.Errorf("no such command: %q; see zankv --help", c.Args().First())
+		return program.UnknownCommand(c)
 	}
 	if !c.IsSet("config") {
 		return cli.ShowAppHelp(c)
@@ -127,13 +128,16 @@ func runNode(c *cli.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	listeners, err := listen(conf)
-	if err != nil {
-		return err
-	}
 	advertise, err := conf.Broadcast()
 	if err != nil {
 		return err
+	}
+	isNew := datanode.IsNew(conf.DataDir)
+	if err := configfile.CheckReachable(advertise); err != nil {
+		if isNew {
+			return fmt.Errorf("config: %s: %w", c.String("config"), err)
+		}
+		log.Warn(err.Error()) // it works on a single machine
 	}
 	allow, err := conf.Allowed()
 	if err != nil {
@@ -147,6 +151,17 @@ func runNode(c *cli.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	defer time.AfterFunc(startedAfter, systemd.Started).Stop()
+	if isNew {
+		gate := secure.GateOptions{Keys: keys, Cluster: conf.ClusterID, Host: advertise, Logger: log}
+		if err := awaitEtcd(c.Context, store, conf, gate); err != nil {
+			return err
+		}
+	}
+	listeners, err := listen(conf)
+	if err != nil {
+		return err
+	}
 	var node *datanode.Node
 	tls := datanode.TLSOf(&node)
 	known := sink.All(registry.Options{
@@ -154,7 +169,6 @@ func runNode(c *cli.Context) (err error) {
 		TLS: tls,
 	})
 	ofEtcd := store.WatchCertificates()
-	defer time.AfterFunc(startedAfter, systemd.Started).Stop()
 	node, err = datanode.Open(c.Context, datanode.Options{
 		ClusterID: conf.ClusterID, DataDir: conf.DataDir, Advertise: advertise, Tags: conf.Tags, Version: program.Version(),
 		Listeners: listeners, Meta: store, Logger: log, LogLevel: level, EngineName: rocks.Library(), OpenEngine: opener(shared.Rocks, conf),

@@ -52,7 +52,7 @@ func printAddresses(w io.Writer, c *local.Cluster, tls bool) {
 	}
 	fmt.Fprintf(w, "ready: etcd %s\n", c.EtcdEndpoint())
 	for i, a := range c.Addresses() {
-		fmt.Fprintf(w, "  node %d: redis %s  http %s  grpc %s", i, a.Redis, a.HTTP, a.GRPC)
+		fmt.Fprintf(w, "  node %d: redis %s  http %s  grpc %s", c.NodeID(i), a.Redis, a.HTTP, a.GRPC)
 		if a.Namespace != "" {
 			fmt.Fprintf(w, "  namespace %s on %s", local.Namespace, a.Namespace)
 		}

@@ -39,6 +39,9 @@ import (
 	"github.com/zankv/zankv/wal"
 )
 
+// IsNew reports whether Open has to ask etcd for the id of the node in a data directory.
+func IsNew(dataDir string) bool { return datadir.IsNew(dataDir) }
+
 // The steps of Open, in its order. Each uses only the parts that earlier steps have made.
 
 func (n *Node) openDataDir(ctx context.Context) (err error) {
@@ -60,6 +63,9 @@ func (n *Node) openDataDir(ctx context.Context) (err error) {
 	}
 	allocate := func() (meta.NodeID, error) { return metacache.AllocateID(ctx, o.Meta, o.Logger) }
 	n.id, err = datadir.Identify(o.DataDir, o.ClusterID, allocate)
+	if o.NodesInProcess > 1 { // they share a log, in which the key "node" names whatever node a line is about
+		o.Logger = o.Logger.With("self", uint64(n.id))
+	}
 	return err
 }
 

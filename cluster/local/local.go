@@ -169,7 +169,7 @@ func Start(ctx context.Context, opts Options) (_ *Cluster, err error) {
 	c.group, running = errgroup.WithContext(running)
 	for i := range opts.Nodes {
 		if err := c.startNode(ctx, running, i); err != nil {
-			return nil, fmt.Errorf("node %d: %w", i, err)
+			return nil, fmt.Errorf("the node in %s: %w", c.nodeDir(i), err)
 		}
 	}
 	// If a node fails immediately, the wait must end.
@@ -284,6 +284,8 @@ func (c *Cluster) port(base, node int) int {
 	return base + node*portStep
 }
 
+func (c *Cluster) nodeDir(i int) string { return filepath.Join(c.opts.DataDir, "node"+strconv.Itoa(i)) }
+
 func (c *Cluster) startNode(ctx, running context.Context, i int) error {
 	keys, err := secure.Load(c.server)
 	if err != nil {
@@ -306,8 +308,8 @@ func (c *Cluster) startNode(ctx, running context.Context, i int) error {
 		TLS: datanode.TLSOf(&node),
 	})
 	node, err = datanode.Open(ctx, datanode.Options{
-		ClusterID: c.opts.ClusterID, DataDir: filepath.Join(c.opts.DataDir, "node"+strconv.Itoa(i)), Advertise: c.advertised,
-		Version: c.opts.Version, Listeners: listeners, Meta: store, Logger: c.opts.Logger.With("node", i),
+		ClusterID: c.opts.ClusterID, DataDir: c.nodeDir(i), Advertise: c.advertised,
+		Version: c.opts.Version, Listeners: listeners, Meta: store, Logger: c.opts.Logger,
 		Etcd: []string{c.etcd.Endpoint()}, Drivers: store.Drivers(),
 		OpenEngine: c.openEngine, EngineName: rocks.Library(),
 		Memory: c.shared.Parts, Guard: c.shared.Guard, Gauge: c.shared.Gauge, EngineMemory: c.shared.Rocks.Use,
@@ -327,7 +329,7 @@ func (c *Cluster) startNode(ctx, running context.Context, i int) error {
 	c.addrs = append(c.addrs, addrs)
 	c.group.Go(func() error {
 		if err := node.Run(running); err != nil {
-			return fmt.Errorf("node %d: %w", i, err)
+			return fmt.Errorf("node %d: %w", node.ID(), err)
 		}
 		return nil
 	})
@@ -412,6 +414,9 @@ func (c *Cluster) namespace(ctx context.Context) error {
 
 // Addresses returns the nodes' addresses, in the nodes' order.
 func (c *Cluster) Addresses() []Addresses { return c.addrs }
+
+// NodeID returns the id of the node that has Addresses()[i]. The tools and the logs name a node by it.
+func (c *Cluster) NodeID(i int) uint64 { return uint64(c.nodes[i].ID()) }
 
 // Partitions returns the number of the namespace's partitions. If the namespace comes from an earlier
 // start, that may differ from Options.Partitions.

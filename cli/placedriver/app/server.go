@@ -1,6 +1,7 @@
 package app
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -18,16 +19,13 @@ import (
 	"github.com/zankv/zankv/cli/internal/systemd"
 	"github.com/zankv/zankv/cluster/auth/access"
 	"github.com/zankv/zankv/cluster/auth/audit"
+	"github.com/zankv/zankv/cluster/configfile"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/etcdmeta"
 	"github.com/zankv/zankv/cluster/monitoring/loglevel"
 	"github.com/zankv/zankv/cluster/placedriver"
 	"github.com/zankv/zankv/cluster/placedriver/config"
 )
-
-func unknownCommand(name string) error {
-	return fmt.Errorf("there is no command %q; see placedriver --help", name)
-}
 
 func serverFlags() []cli.Flag {
 	return []cli.Flag{
@@ -94,6 +92,15 @@ func settings(c *cli.Context) (*config.Config, error) {
 	return conf, conf.Validate()
 }
 
+// isNewCluster reports whether etcd says that no node has joined yet. A driver keeps no data of its own, so
+// nothing else tells whether it has run before. In doubt it has: a restart must not fail.
+func isNewCluster(ctx context.Context, store meta.Watcher) bool {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	view := <-store.Watch(ctx)
+	return view != nil && len(view.Nodes)+len(view.Namespaces) == 0
+}
+
 // serve runs one placement driver until a signal stops it.
 func serve(c *cli.Context) (err error) {
 	conf, err := settings(c)
@@ -131,6 +138,12 @@ func serve(c *cli.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
 	program.WarnOfIgnored(c, log, conf.Ignored)
+	if err := configfile.CheckReachable(self.BroadcastAddr); err != nil {
+		if isNewCluster(c.Context, store) {
+			return failure.Misuse(err)
+		}
+		log.Warn(err.Error())
+	}
 	changes := audit.NewStream(stderr)
 	if conf.AuditLogFile != "" {
 		if changes, err = audit.Open(conf.AuditLogFile, log.Error); err != nil {

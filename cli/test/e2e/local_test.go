@@ -75,8 +75,8 @@ func TestLocalSaysWhatToTry(t *testing.T) {
 		"CROSSSLOT", "--partitions 1",
 	}
 	for i := range nodes {
-		want = append(want, fmt.Sprintf("node %d: redis %s  http %s  grpc %s  namespace default on %s  cluster port %s",
-			i, l.Addr(processes.RedisPort, i), l.Addr(processes.HTTPPort, i), l.Addr(processes.GRPCPort, i),
+		want = append(want, fmt.Sprintf(": redis %s  http %s  grpc %s  namespace default on %s  cluster port %s",
+			l.Addr(processes.RedisPort, i), l.Addr(processes.HTTPPort, i), l.Addr(processes.GRPCPort, i),
 			l.Addr(processes.NamespacePort, i), l.Addr(processes.ClusterPort, i)))
 	}
 	for _, w := range append(want, fmt.Sprintf("redis-cli -p %d set greeting hello", first)) {
@@ -163,7 +163,14 @@ func TestLocalDataIsOneProcesses(t *testing.T) {
 		t.Errorf("the first one, afterwards: GET: %q, %v", got, err)
 	}
 	taken := port(l.Addr(processes.RedisPort, 0))
-	if _, errs := failsToStart(t, newLocal(t, dataDir(t), 1, 1, "--redis-port", taken)); !strings.Contains(errs, taken) {
-		t.Errorf("a port that is taken: want an error that names %s\n%s", taken, errs)
+	_, ofPort := failsToStart(t, newLocal(t, dataDir(t), 1, 1, "--redis-port", taken))
+	if !strings.Contains(ofPort, taken) {
+		t.Errorf("a port that is taken: want an error that names %s\n%s", taken, ofPort)
+	}
+	_, ofEtcd := failsToStart(t, newLocal(t, dataDir(t), 1, 1, "--etcd-port", taken))
+	for _, errs := range []string{errs, ofPort, ofEtcd} {
+		if !strings.Contains(errs, "--port-offset") {
+			t.Errorf("the error doesn't say how to start a second cluster:\n%s", errs)
+		}
 	}
 }

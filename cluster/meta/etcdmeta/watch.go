@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -91,7 +92,8 @@ func (f *follower) follow() {
 		}
 		if err = f.explain(err); err.Error() != f.trouble {
 			f.trouble = err.Error()
-			log.Warn("metadata can't be followed, continuing with the last view", "err", err, "revision", f.revision)
+			log.Warn("metadata can't be followed, continuing with the last view", "err", err, "revision", f.revision,
+				"etcd", strings.Join(f.opts.Endpoints, ","))
 		}
 		select {
 		case <-f.ctx.Done():

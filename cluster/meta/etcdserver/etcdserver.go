@@ -85,7 +85,7 @@ type Server struct {
 func lockDir(dir string) (*os.File, error) {
 	f, err := filelock.Open(filepath.Join(dir, "lock"))
 	if errors.Is(err, filelock.ErrHeld) {
-		return nil, fmt.Errorf("etcdserver: data directory %s is in use by another process", dir)
+		return nil, fmt.Errorf("etcdserver: data directory %s is in use by another process: %w", dir, err)
 	}
 	return f, err
 }

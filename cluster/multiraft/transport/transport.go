@@ -135,7 +135,7 @@ func New(opts Options, handler Handler) *Transport {
 		rsyncs:   make(chan struct{}, 1), limit: newLimit(opts.SnapshotRate),
 		limits: map[byte]uint32{frameMessages: uint32(max(frameTarget, opts.MaxMessageBytes+maxMessageHead))},
 	}
-	t.log = opts.Logger.With("node", uint64(opts.Self))
+	t.log = opts.Logger
 	t.peers.m = map[NodeID]*outbound{}
 	t.reports = newReports(handler.Unreachable)
 	t.inbound = newInbound(t)

@@ -24,6 +24,12 @@ func Lock(dir string) (*os.File, error) {
 	return f, err
 }
 
+// IsNew reports whether no node has got its id in a directory.
+func IsNew(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, "myid"))
+	return errors.Is(err, os.ErrNotExist)
+}
+
 // Identify returns the node's id from the data folder. For a new folder it allocates an id. It
 // fails if the folder belongs to another cluster.
 //
@@ -80,8 +86,7 @@ func CheckRole(dir, role string) error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	_, err = os.Stat(filepath.Join(dir, "myid"))
-	if errors.Is(err, os.ErrNotExist) && role != "" {
+	if IsNew(dir) && role != "" {
 		return Write(dir, roleFile, role+"\n")
 	}
 	if have := strings.TrimSpace(string(b)); have != role {
