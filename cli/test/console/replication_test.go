@@ -160,6 +160,31 @@ func TestConflictsAndTheirCommands(t *testing.T) {
 	a.shows("/console/conflicts", "No open conflicts")
 }
 
+// A write of the whole key ends its divergence. The records stay, and are no reason to act.
+//
+//zankv:test system
+func TestSettledConflicts(t *testing.T) {
+	t.Parallel()
+	a, b := newSite(t), pairtest.NewSide(t, "dc-b", 1)
+	pairtest.Adopt(t, a.Side, b)
+	pairtest.Adopt(t, b, a.Side)
+	cut := link(t, a.Side, b)
+	do(t, a.Side, "rpush cart:1 book")
+	cut()
+	link(t, a.Side, b)()
+	do(t, a.Side, "rpush cart:1 lamp")
+	do(t, b, "rpush cart:1 teapot")
+	link(t, a.Side, b)
+	if page := a.shows("/console/conflicts", "diverged"); strings.Contains(page, "settled") {
+		t.Errorf("a diverged key counts as settled: %s", page)
+	}
+	do(t, b, "set cart:1 empty")
+	page := a.shows("/console/conflicts", `settled Both clusters changed this key`, `empty There is nothing to choose`)
+	if strings.Contains(page, "--force") {
+		t.Errorf("the page offers a choice between equal contents: %s", page)
+	}
+}
+
 // nextSecond returns a condition that holds when the server's clock has begun the next but one second.
 func nextSecond(t *testing.T, c *redis.Client) func() bool {
 	began := c.Time(t.Context()).Val().Unix()
@@ -170,7 +195,7 @@ func TestOverviewTellsTheTruth(t *testing.T) {
 	t.Parallel()
 	a, b := newSite(t), pairtest.NewSide(t, "dc-b", 1)
 	link(t, a.Side, b)
-	a.shows("/", `Cluster (Healthy|Serving)`, `Clients Can write`, `dc-b cluster \S+ .?s dc-a this cluster \S+ .?s dc-b cluster`)
+	a.shows("/", `Cluster (Healthy|Serving)`, `Clients Can write`, `dc-b cluster (≤ )?\S+ .?s dc-a this cluster \S+ .?s dc-b cluster`)
 	a.shows("/", `Lag to clusters \S+ .?s from clusters`)
 
 	// None of this is flushed yet.
@@ -183,8 +208,11 @@ func TestOverviewTellsTheTruth(t *testing.T) {
 	if page := a.get("/"); !strings.Contains(page, "closed: only syncers write") {
 		t.Errorf("right after the cluster was closed: %s", page)
 	}
-	a.shows("/", `Clients Can't write closed`)
+	a.shows("/", `Clients Can't write closed`, `dc-b cluster (≤ )?\S+ .?s dc-a this cluster, standby`)
 	a.SetClosed(t, false)
+	b.SetClosed(t, true)
+	a.shows("/", `dc-b cluster, standby (≤ )?\S+ .?s dc-a this cluster \S+ .?s dc-b cluster, standby`)
+	b.SetClosed(t, false)
 
 	b.Stop()
 	do(t, a.Side, "set unreplicated:1 v")

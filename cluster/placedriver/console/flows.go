@@ -23,17 +23,20 @@ const (
 // no sink's address, because anybody may see it.
 type flowMap struct {
 	Cluster         string
+	Standby         bool // this cluster is one
 	In, Out         []flow
 	MoreIn, MoreOut int
 	Missing         []string
 	// The highest lags, in seconds; NaN if there is no such flow.
 	lagIn, lagOut, lagSinks float64
+	feeds                   []feedRow
 }
 
 // flow sums up a link or a changefeed over all namespaces, databases and partitions.
 type flow struct {
 	Name, Kind   string
 	Cluster      bool // Name is another cluster
+	Standby      bool // and that is closed to clients
 	Namespace    string
 	Lag          float64 // seconds; -1 if a partition hasn't begun
 	AtMost       bool    // Lag is only a bound
@@ -56,7 +59,7 @@ func (c *Console) flows(ctx context.Context) flowMap {
 		missing = append(missing, "the changefeeds can't be listed")
 	}
 	m := mapOf(links, feeds)
-	m.Cluster, m.Missing = c.opts.ClusterID, missing
+	m.Cluster, m.Missing, m.feeds = c.opts.ClusterID, missing, feeds
 	return m
 }
 

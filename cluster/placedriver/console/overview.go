@@ -49,14 +49,17 @@ func (c *Console) overview(v *visit) (any, error) {
 	var unchecked error
 	var asking sync.WaitGroup
 	asking.Go(func() { problems, unchecked = c.exams.recent(v.Context()) })
-	asking.Go(func() { p.Map = c.flows(v.Context()) })
+	asking.Go(func() {
+		p.Map = c.flows(v.Context())
+		c.markStandbys(v.Context(), &p.Map)
+	})
 	cluster, err := c.opts.Driver.Cluster(v.Context())
 	if asking.Wait(); err != nil {
 		return nil, err
 	}
 	p.Cluster, p.Findings, p.Namespaces = cluster, c.findings(cluster), byNamespace(cluster.Partitions)
 	p.Headline = headline(cluster.Verdict, problems, unchecked != nil, &p.Map)
-	p.Clients = writability(v.view, cluster)
+	p.Clients, p.Map.Standby = writability(v.view, cluster), isStandby(cluster, &p.Map)
 	p.Problems = groupProblems(v.view, problems, func(namespace string) bool { return c.mayReadUnasked(v, namespace) })
 	if unchecked != nil {
 		p.Unchecked = unchecked.Error()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/client"
+	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cluster/peer/compare/comparepb"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -17,7 +18,7 @@ import (
 // peerWithin bounds all questions of one page to other clusters, which may be dead.
 const peerWithin = 3 * time.Second
 
-// peers reads keys from the clusters that a namespace has direct links to. It proves itself only by the driver's
+// peers asks the clusters that direct links lead to. It proves itself only by the driver's
 // address and certificate. Its methods may run at the same time.
 type peers struct {
 	ctx    context.Context
@@ -31,9 +32,13 @@ type peers struct {
 }
 
 func (c *Console) peersOf(v *visit) *peers {
-	p := &peers{dial: c.opts.DialPeer}
-	p.feeds, _ = c.listFeeds(v.Context(), v, []string{v.ns.Name}) // without them, no peer is known
-	p.ctx, p.cancel = context.WithTimeout(v.Context(), peerWithin)
+	feeds, _ := c.listFeeds(v.Context(), v, []string{v.ns.Name}) // without them, no peer is known
+	return newPeers(v.Context(), c.opts.DialPeer, feeds)
+}
+
+func newPeers(ctx context.Context, dial direct.Dial, feeds []feedRow) *peers {
+	p := &peers{dial: dial, feeds: feeds}
+	p.ctx, p.cancel = context.WithTimeout(ctx, peerWithin)
 	p.mu.clients = map[string]*client.Client{}
 	return p
 }
@@ -56,11 +61,11 @@ func (p *peers) nodes(cluster string) string {
 	return ""
 }
 
-// readKey returns the state of a key in another cluster, or nil if it can't be read.
-func (p *peers) readKey(cluster, namespace string, key []byte) *comparepb.State {
+// topology returns a client of another cluster, and its answer about a namespace. That is nil if there is none.
+func (p *peers) topology(cluster, namespace string) (*client.Client, *replaypb.TopologyResponse) {
 	nodes := p.nodes(cluster)
 	if nodes == "" {
-		return nil
+		return nil, nil
 	}
 	p.mu.Lock()
 	if p.mu.clients[cluster] == nil {
@@ -72,7 +77,16 @@ func (p *peers) readKey(cluster, namespace string, key []byte) *comparepb.State 
 	c := p.mu.clients[cluster]
 	p.mu.Unlock()
 	top, err := c.Topology(p.ctx, namespace)
-	if err != nil || len(top.Partitions) == 0 {
+	if err != nil {
+		return nil, nil
+	}
+	return c, top
+}
+
+// readKey returns the state of a key in another cluster, or nil if it can't be read.
+func (p *peers) readKey(cluster, namespace string, key []byte) *comparepb.State {
+	c, top := p.topology(cluster, namespace)
+	if len(top.GetPartitions()) == 0 {
 		return nil
 	}
 	cut := store.Partitioning{Hash: top.Hash, Partitions: uint32(len(top.Partitions))}

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"time"
@@ -18,6 +19,7 @@ type conflictRow struct {
 	Namespace, Key, Element string
 	At                      time.Time
 	Diverged                bool
+	Settled                 bool   // the key isn't diverged, and both clusters have the same content
 	Why                     string // a sentence
 	Changed                 bool   // the key was written here after the conflict
 	Sides                   [2]side
@@ -79,8 +81,10 @@ func (j *judge) row(d *dispute) conflictRow {
 		Why: explain(d, j.self),
 	}
 	now := readKey(j.ctx, j.here, d.namespace, d.partition, head.Key)
+	theirs := j.peers.readKey(head.Source, d.namespace, head.Key)
+	row.Settled = !row.Diverged && now != nil && theirs != nil && bytes.Equal(now.Digest, theirs.Digest)
 	if d.whole() {
-		j.compareKeys(&row, d, now)
+		j.compareKeys(&row, d, now, theirs)
 	} else {
 		j.compareWrites(&row, d, now)
 	}
@@ -93,7 +97,7 @@ func (j *judge) row(d *dispute) conflictRow {
 }
 
 // compareKeys shows the whole key as each cluster has it now.
-func (j *judge) compareKeys(row *conflictRow, d *dispute, now *comparepb.State) {
+func (j *judge) compareKeys(row *conflictRow, d *dispute, now, theirs *comparepb.State) {
 	head := d.head()
 	here, there := &row.Sides[0], &row.Sides[1]
 	*here = side{Title: "In " + j.self + ", this cluster", Content: keyContent(now)}
@@ -101,8 +105,13 @@ func (j *judge) compareKeys(row *conflictRow, d *dispute, now *comparepb.State) 
 	if j.closed[d.namespace] { // the key is written in the other cluster then
 		here.other = there.other
 	}
+	if row.Settled {
+		const same = "There is nothing to choose."
+		there.Content, here.Instead, there.Instead = here.Content, same, same
+		return
+	}
 	row.Changed = lastWrite(now) > head.LastAt
-	if theirs := j.peers.readKey(head.Source, d.namespace, head.Key); theirs != nil {
+	if theirs != nil {
 		there.Content = keyContent(theirs)
 	} else {
 		there.Title = "Held back from " + head.Source
