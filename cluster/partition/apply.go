@@ -136,6 +136,8 @@ func (a *applier) add(e *raftpb.Entry, confState []byte, ev *event.Event) error 
 			return err
 		}
 	}
+	// An event is valid only for the state of the term that evaluated it. In another term's entry,
+	// writes of other leaders may lie between.
 	if ev.Term != e.Term {
 		a.apply.Skip(pos)
 		return nil
@@ -186,6 +188,7 @@ func (a *applier) commit(written func()) error {
 	a.changed, a.emptied, a.writers = a.changed[:0], false, nil
 	a.tellDeleted()
 	a.noteApplied()
+	// Clients are answered last, so that each can read its own write.
 	written()
 	return nil
 }
@@ -301,6 +304,8 @@ func (a *applier) flush() error {
 	a.calls.flushing.Add(1)
 	defer a.calls.flushing.Add(-1)
 	defer a.calls.flushes.Add(1)
+	// The position is taken first, because entries are applied during the flush. The log is
+	// truncated up to it, and a later one might not be durable.
 	state := a.store.State()
 	if _, err := a.store.Flush(); err != nil {
 		return fmt.Errorf("partition %s: flush: %w", a.name, err)

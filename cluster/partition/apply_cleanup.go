@@ -14,7 +14,7 @@ const (
 	cleanPause = 6 * time.Millisecond
 )
 
-// cleanUp runs a slice if one is due and there are rows to remove.
+// cleanUp removes unreferenced rows for up to cleanSlice, unless there are none or its pause still lasts.
 func (a *applier) cleanUp() error {
 	if !a.store.CleanDue() || a.cleaningReads.loading {
 		a.cleaningReads.idle()

@@ -76,6 +76,8 @@ func (r *Replica) run() {
 // handle processes one round of arrivals.
 func (r *Replica) handle(work *arrivals, tick bool) error {
 	r.arrived = work.lanes
+	// Indexes come first. An entry that was applied before its batch had one would count as another
+	// leader's, and the client would be told to repeat a write that took effect.
 	for _, a := range work.assigned {
 		r.flights.assign(a)
 	}
@@ -88,6 +90,8 @@ func (r *Replica) handle(work *arrivals, tick bool) error {
 	if len(work.committed) > 0 {
 		r.expireFenced()
 	}
+	// Entries are applied before anything is evaluated. So a new leader decides on a state with all
+	// acknowledged writes.
 	for i := range work.committed {
 		if err := r.applyCommitted(&work.committed[i], r.ownEvent, r.settleApplied); err != nil {
 			return err

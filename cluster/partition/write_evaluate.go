@@ -1,12 +1,6 @@
 package partition
 
-import (
-	"errors"
-
-	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/command/script"
-	"github.com/zankv/zankv/cluster/engine"
-)
+import "github.com/zankv/zankv/cluster/command"
 
 // Limits on batches that aren't applied yet.
 const (
@@ -28,6 +22,8 @@ func (ld *leader) evaluateLanes(fresh []*lane) {
 		ld.replies.failLanes(fresh)
 		return
 	}
+	// The raft loop encodes an offered batch whenever it likes. A change that was added meanwhile
+	// would be acknowledged, and missing from the log.
 	ld.proposer.takeBackOffer()
 	ld.evaluator.closeOld()
 	if ld.fence == FenceHolds {
@@ -79,29 +75,36 @@ func (ld *leader) runLane(l *lane) {
 
 // admits reports whether a request may be evaluated now.
 func (ld *leader) admits(l *lane, req *command.Request) bool {
+	// A barrier that waits must not be passed, or it might never find the partition quiet. And a
+	// lane's requests run in order.
 	if ld.waitsForAll || l.waiting || l.loading() || ld.turns.holds(req) {
 		return false
 	}
 	flags := demands(req)
 	write := flags&command.Write != 0
+	// A write before the first role could land in a partition that is configured as a standby.
 	if write && (ld.roleless || l.ahead == nil && ld.flights.full(l.task != nil || isLarge(req))) {
 		return false
 	}
+	// Another cluster may have become the primary, and would never get this write.
 	if ld.fence == FenceHolds && l.task == nil && needsOpen(req, flags) {
 		return false
 	}
 	if req.Spec == switchRole && !l.task.gone && ld.inherits() {
 		return false
 	}
+	// No entry in flights.keys names what these batches change, so an evaluation would miss it.
 	if ld.flights.barrier || flags&command.OnFeed != 0 && ld.flights.groups != nil {
 		return false
 	}
+	// A barrier reads the whole partition from applied state, which must have all earlier writes.
 	if flags&command.Barrier != 0 {
 		return ld.flights.count == 0 && (ld.proposer.open == nil || ld.proposer.open.empty())
 	}
 	if l.task != nil {
 		return ld.admitsTask(l.task)
 	}
+	// It names no keys, so nothing else makes it see its own connection's earlier writes.
 	if req.Spec.Scope == command.ScopeNamespace {
 		return l.open == 0
 	}
@@ -111,6 +114,8 @@ func (ld *leader) admits(l *lane, req *command.Request) bool {
 		// be in one of them.
 		return inOpen && !ld.mixes(l, req)
 	}
+	// A write must not build on another batch in flight. If that were dropped, this one would commit
+	// a result of a change that never happened.
 	return !(l.alone && l.open > 0) && ld.keysFree(req)
 }
 
@@ -180,176 +185,11 @@ func (ld *leader) keepWaiting(l *lane, req *command.Request) {
 	}
 }
 
-// runRequest evaluates one request and decides which event its answer depends on.
-func (ld *leader) runRequest(l *lane, req *command.Request) {
-	l.open++
-	l.alone = false
-	flags := demands(req)
-	switch {
-	case l.task != nil:
-		ld.runTaskNow(l, req)
-		return
-	case req.Abandoned() && l.mayDrop(req):
-		l.refuse(req, killedText)
-		return
-	case ld.refuseAll(&req.Reply):
-		l.resolve(req, command.Answered)
-		return
-	case ld.refusesAsClosed(req, flags):
-		ld.refuseClient(l, req)
-		return
-	case flags&command.Write != 0 && lacksSpace(ld.group.Space(), req):
-		ld.refuseForSpace(l, req)
-		return
-	}
-	if size(req) > ld.opts.MaxEventBytes {
-		l.refuse(req, tooLargeText)
-		return
-	}
-	if l.ahead != nil {
-		ld.proposer.closeBatch() // large content gets an event of its own
-	}
-	b := ld.openFenced()
-	if ld.fence == FenceHolds && needsOpen(req, flags) || ld.refusesAsClosed(req, flags) {
-		l.postpone(req) // it is held or refused next
-		return
-	}
-	req.Scripting.Closed = ld.closedToClients() // only now, because openFenced may have read the fence again
-	before, own := len(b.ev.Mutations), len(b.ev.Own)
-	ld.evaluator.walks.evaluating = true
-	ctx, err := ld.misses.evaluate(l, req, b)
-	ld.evaluator.walks.end()
-	ld.maybeYield()
-	emitted, dirty, own := len(b.ev.Mutations)-before, ld.evaluator.view.dirty, len(b.ev.Own)-own
-	if emitted == 0 {
-		b.whole, b.flushed = false, false
-	}
-	waits := ctx.Block.Wanted && !l.overdue(req)
-	switch {
-	case l.loading():
-		if l.cursors.wanted != nil {
-			ld.fetchCursor(l)
-		} else if l.awaitsEvents {
-			ld.evaluator.oldEvents.load(ld, l)
-		}
-		req.Reply.Rewind(0)
-		l.postpone(req)
-		return
-	case errors.Is(err, errAlone):
-		ld.runAlone(l, req, b, before)
-		return
-	case errors.Is(err, script.ErrClosed):
-		ld.refuseClient(l, req)
-		return
-	case err != nil:
-		ld.failed(l, req, b, before, err)
-		return
-	case emitted > 0 && req.Reply.IsError() && req.Spec.Flags&command.Scripted == 0:
-		panic("partition: " + req.Spec.Name + " changed something and failed")
-	case emitted > 0 && b.Bytes > ld.opts.MaxEventBytes:
-		ld.tooLarge(l, req, b, before)
-		return
-	case ctx.Ahead.Read != nil:
-		ld.readAhead(l, req)
-		return
-	case waits && emitted == 0:
-		ld.block(l, req, ctx.Block)
-		return
-	case emitted == 0 && !dirty && l.open > 1 && l.last != b && flags&command.Write != 0:
-		l.postpone(req) // else it would be answered before the lane's earlier writes
-		l.alone = true
-		return
-	}
-	if emitted > 0 {
-		ld.proposer.nextGroup++
-		b.writers = appendWriters(b.writers, req, b.ev.Mutations[before:])
-	}
-	if ctx.More != nil || waits { // a command waits only when its changes are applied
-		if emitted+own > 0 {
-			l.ticketed.logBefore(req, b) // the command itself may begin again
-		}
-		ld.evaluator.watched.note(b.ev.Mutations[before:], b.ev.Wall)
-		ld.runAgain(l, req, ctx.More)
-		return
-	}
-	if emitted+own > 0 {
-		l.ticketed.log(req, b)
-	}
-	if emitted > 0 || dirty || l.last == b && l.open > 1 {
-		b.answers = append(b.answers, answer{lane: l, req: req})
-		l.last = b
-		ld.evaluator.touchWithBatch(req, b)
-	} else {
-		ld.evaluator.touchNow(req, b.ev.Wall)
-		ld.answerRead(l, req)
-	}
-	ld.noteChanges(b, before)
-	if flags&command.Barrier != 0 && emitted+own > 0 {
-		ld.flights.makeBarrier(b)
-	}
-	ld.proposer.closeFull(b)
-}
-
-// failed answers a request whose evaluation has ended with an error.
-func (ld *leader) failed(l *lane, req *command.Request, b *batch, before int, err error) {
-	req.Reply.Rewind(0)
-	if errors.Is(err, command.ErrMemory) {
-		l.refuse(req, err.Error())
-		return
-	}
-	ld.unreadable(l, req, b, before, err)
-}
-
-// unreadable handles an engine error during an evaluation: it discards the request's changes, and
-// sends the request to another replica. If there is none, or the error isn't damage, it answers with the
-// error. The replica ends, unless it is the last one and has only failed to read a damaged block.
-func (ld *leader) unreadable(l *lane, req *command.Request, b *batch, before int, err error) {
-	ld.evaluator.rollback(b, before)
-	req.Reply.Buf = req.Reply.Buf[:0]
-	if damaged := errors.Is(err, engine.ErrCorrupt); damaged && ld.NoteDamage(err) {
-		l.postpone(req)
-		l.fail(0)
-		return
-	} else if !damaged || ld.opts.OnDamage == nil {
-		ld.opts.Fatal(err)
-	}
-	l.refuse(req, "ERR the state can't be read: "+err.Error())
-}
-
-const tooLargeText = "ERR the command needs an event larger than max_event_bytes; nothing was changed"
-
-// tooLarge discards the changes of a request that made the event too large. The request is run
-// again in the next batch, or refused if it had this one to itself.
-func (ld *leader) tooLarge(l *lane, req *command.Request, b *batch, before int) {
-	ld.evaluator.rollback(b, before)
-	b.whole, b.flushed = false, false
-	if before == 0 {
-		req.Reply.Buf = req.Reply.Buf[:0]
-		l.refuse(req, tooLargeText)
-		return
-	}
-	l.postpone(req)
-	ld.proposer.closeBatch()
-}
-
-// runAgain continues a command that works in pages when its current page is applied. A barrier is one
-// until it is done.
-func (ld *leader) runAgain(l *lane, req *command.Request, more []byte) {
-	l.resume = append([]byte(nil), more...)
-	req.Reply.Buf = req.Reply.Buf[:0]
-	l.next--
-	l.open--
-	if demands(req)&command.Barrier != 0 {
-		ld.flights.makeBarrier(ld.proposer.open)
-		ld.offerAgain(ld.proposer.open)
-	}
-	ld.proposer.open.pageOf = l
-	ld.proposer.closeBatch()
-}
-
 // answerRead answers a request that changed nothing: at once under a lease, otherwise when a quorum
 // has confirmed that this replica leads.
 func (ld *leader) answerRead(l *lane, req *command.Request) {
+	// The lease is checked after the evaluation. One that held only before could have ended
+	// meanwhile, and a new leader could have acknowledged a write that the reply lacks.
 	if !ld.settings.Load().ReadQuorum && ld.group.LeaseValid(ld.proposer.term) {
 		l.resolve(req, command.Answered)
 		return

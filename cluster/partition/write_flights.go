@@ -103,6 +103,7 @@ func (f *flights) assign(a assignment) {
 func (f *flights) remove(b *batch) (movedConsumer bool) {
 	for i := range b.ev.Mutations {
 		key := asString(b.ev.Mutations[i].Key)
+		// A later batch may hold the key by now. Freeing it would let a third one miss that change.
 		if f.keys[key].batch == b {
 			delete(f.keys, key)
 		}
@@ -163,6 +164,7 @@ func (f *flights) ownBatch(e *raftpb.Entry) *batch {
 			return nil
 		}
 		f.batches = f.batches[1:]
+		// The index alone proves nothing: another leader's entry may have replaced ours.
 		happened := b.index == e.Index && b.proposal.Term == e.Term
 		f.settled = append(f.settled, settlement{batch: b, happened: happened})
 		if happened {

@@ -37,6 +37,8 @@ type proposer struct {
 // beginTerm prepares the batches of a term. state must include an entry of that term.
 func (p *proposer) beginTerm(term uint64, state *store.State) {
 	p.term = term
+	// This node's clock may be behind the last leader's. A version below a stored one would lose
+	// against it in other clusters.
 	p.clock.Observe(state.Clock)
 	p.clock.SetWall(state.Wall) // it may have been set back since this replica led
 	p.clusters = intake.NumberClusters(p.opts.Cluster, state.Clusters)
@@ -80,6 +82,7 @@ func (p *proposer) above(highest int64) bool {
 func (p *proposer) take() (b *batch) {
 	p.offer.Lock()
 	defer p.offer.Unlock()
+	// Closed batches are older. A connection's later writes may be in the open one.
 	if len(p.offer.closed) > 0 {
 		b, p.offer.closed = p.offer.closed[0], p.offer.closed[1:]
 	} else {
@@ -132,6 +135,8 @@ func (p *proposer) closeBatch() {
 	}
 	p.open = nil
 	p.peers.Finish(&b.Batch)
+	// The batch has used a version for each mutation. The next one begins above them, or two writes
+	// of a key could have one version.
 	p.clock.Observe(b.ev.Time + int64(len(b.ev.Mutations)) - 1)
 	p.flights.add(b)
 	p.offer.Lock()

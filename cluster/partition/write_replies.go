@@ -75,6 +75,7 @@ func (rs *replies) resolveAnswers(b *batch, outcome command.Outcome) {
 		switch outcome {
 		case command.Elsewhere:
 			elsewhere(a.req, rs.leader)
+			// The request is sent again. Its lane's later ones must not take effect before it.
 			a.lane.failed = true
 		case command.Unknown:
 			a.req.Discard(outcome)

@@ -150,6 +150,8 @@ func (a *Apply) Commit() error {
 	if a.err = a.updateIndexes(); a.err != nil {
 		return a.err
 	}
+	// The applied position is in the same batch as the rows. Otherwise a start after a crash would
+	// apply an entry twice, or leave one out.
 	a.key = append(a.key[:0], famOwn, ownState)
 	a.row = appendState(a.row[:0], &a.state)
 	a.batch.Put(a.key, a.row)
@@ -163,6 +165,8 @@ func (a *Apply) Commit() error {
 		a.s.stamps.of(prefix).Store(moment)
 	}
 	a.s.loading.Unlock()
+	// Readers pass the cache by until refresh. One of them could otherwise see a new row in the
+	// engine, and the next one the old row in the cache.
 	a.s.epoch.Store(0)
 	if err := a.s.write(&a.batch); err != nil {
 		a.err = fmt.Errorf("store: write %d entries up to %s to %s: %w", a.count, a.state.Applied, a.s.id, err)
