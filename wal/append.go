@@ -48,7 +48,7 @@ type writer struct {
 	at      int64
 	buf     []byte
 	ops     []op
-	located int // ops[:placed] are in written frames
+	located int // ops[:located] are in written frames
 }
 
 // op is the effect on a group of one record, or of one run of entries in a frame. publish applies
@@ -114,6 +114,8 @@ func (w *writer) begin() error {
 	if w.closed {
 		return ErrClosed
 	}
+	// After a failed sync Linux marks the pages clean. A later sync would succeed, and vouch for
+	// frames that are gone.
 	if err := w.l.Err(); err != nil {
 		return err
 	}
@@ -218,6 +220,8 @@ func (w *writer) update(u *Update) error {
 		w.ops = append(w.ops, op{g: g, kind: kindEntry, entries: rest[:n:n], off: off})
 		rest = rest[n:]
 	}
+	// The hard state follows the entries. A crash may leave a prefix of the frames, and its commit
+	// index must not point beyond them.
 	if raft.IsEmptyHardState(u.HardState) {
 		return nil
 	}
@@ -259,6 +263,7 @@ func (w *writer) finish(sync bool) error {
 			return err
 		}
 	}
+	// Readers see the entries only now. The feed could otherwise show one that a crash takes back.
 	w.publish()
 	w.l.maybeShrink()
 	if sync {
@@ -286,6 +291,8 @@ func (w *writer) write(beforeSync bool) error {
 			return err
 		}
 	}
+	// synced names only frames that are durable already. Recovery takes it as proof that a missing
+	// frame is damage, and no torn write.
 	h := frameHeader{length: uint32(n), seq: w.seq + 1, synced: w.l.synced.Load(), life: w.life, at: w.at}
 	if w.first {
 		h.flags = flagFirst
@@ -393,6 +400,7 @@ func (w *writer) noteSync(start time.Time) error {
 	}
 	w.l.synced.Store(w.seq)
 	w.dirty, w.unsynced = false, 0
+	// The bound follows the sync. If it ran ahead, a torn write would look like a lost log.
 	if err := w.l.bound.setDurable(w.seq, w.life); err != nil {
 		return w.l.poison(err)
 	}

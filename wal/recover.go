@@ -91,6 +91,8 @@ func (l *Log) recover() error {
 	if err != nil {
 		return err
 	}
+	// This comes before finish, which writes a new bound. That would erase the proof that frames are
+	// lost.
 	if err := r.checkBound(tail, off); err != nil {
 		return err
 	}
@@ -255,9 +257,11 @@ func (r *recovery) readSegment(i int) (sum *summary, stored bool, err error) {
 	for ; ; stored = false {
 		off := sum.end()
 		h, b, err := r.frame(s, off)
+		// A read error stays an error. Taking it for a torn tail would cut off durable frames.
 		if err != nil || b == nil || !r.isNextFrame(i, off, h) {
 			return sum, stored, err
 		}
+		// A later release wrote this frame. Ending the log here would drop its acknowledged entries.
 		if h.flags&^flagFirst != 0 {
 			return nil, false, fmt.Errorf("%w: file %s offset %d: frame flags %#x, this program knows %#x",
 				ErrVersion, s.name, off, h.flags, flagFirst)
@@ -311,6 +315,8 @@ func (r *recovery) isNextFrame(i int, off int64, h frameHeader) bool {
 	if i == 0 && off == segmentHeaderSize { // this is the first frame of all
 		return h.seq > r.after[0] && (h.seq == 1 || r.segs[0].id != firstSegment)
 	}
+	// A frame of an earlier life may lie behind a cut, with the right number. It was never
+	// acknowledged, and must not come back.
 	return h.seq == r.seq+1 && (h.life == r.life || h.flags&flagFirst != 0)
 }
 
@@ -381,6 +387,8 @@ func (r *recovery) finish(tail int) error {
 		return err
 	}
 	active, rest := r.segs[tail], r.segs[tail+1:]
+	// After kill -9 the tail may be only in the page cache. If new entries followed it without a
+	// sync, a power failure could take an older frame and leave a newer, acknowledged one.
 	if err := r.writeAgain(active); err != nil {
 		return err
 	}

@@ -370,6 +370,8 @@ func (g *Group) collect() bool {
 		g.replay.lastChange = g.ready.Entries[len(g.ready.Entries)-1].Index
 	}
 	g.noteLeadership()
+	// This comes before dropUnassigned. An entry that is about to be written may still be committed,
+	// and a client would repeat a dropped one.
 	g.assign(g.ready.Entries)
 	if !g.known.Leading {
 		g.dropUnassigned()
@@ -402,6 +404,7 @@ func (g *Group) update() (wal.Update, bool) {
 	if len(rd.Entries) == 0 && !voted {
 		return wal.Update{}, false
 	}
+	// Even an unsynced group syncs its vote. A second vote after a crash could elect two leaders.
 	sync := voted || len(rd.Entries) > 0 && !g.cfg.Unsynced
 	return wal.Update{Group: g.cfg.ID, HardState: rd.HardState, Entries: rd.Entries, MustSync: sync}, true
 }

@@ -79,10 +79,15 @@ func (n *Node) runRound(tick bool) error {
 		}
 	}
 	n.round = n.round[:0]
+	// Appends and heartbeats promise nothing about this node's disk, so they leave while it syncs.
 	n.flush()
+	// After a failed write nobody knows what is durable, so the node must acknowledge nothing more.
 	if err := n.persist(); err != nil {
 		return err
 	}
+	// Votes and acknowledgements leave only now. If they were sent before the sync, a crash could
+	// take them back: the node could vote twice in a term, or lose an entry that counted for a
+	// quorum.
 	for _, g := range n.working {
 		g.finish()
 	}
@@ -149,6 +154,8 @@ func (n *Node) takeInbox() error {
 			}
 			continue
 		}
+		// The message may be for an earlier replica on this node. Its votes and entries aren't this
+		// one's.
 		if work.msgs[i].msg.To != g.cfg.Replica {
 			g.misdirected(&work.msgs[i])
 			continue

@@ -21,11 +21,15 @@ func (g *Group) propose() {
 		}
 		g.node.room -= len(p.Data)
 		status := g.raft.BasicStatus()
+		// A proposal was evaluated against its term's state, and would overwrite the writes of a
+		// leader in between.
 		fits := p.Generation >= g.generation && status.RaftState == raft.StateLeader && status.Term == p.Term
 		if fits {
 			g.sendingTo(everyone, func() { fits = g.raft.Propose(p.Data) == nil })
 		}
 		if !fits {
+			// The rest of its generation is dropped too, so that the later commands of a connection
+			// can't take effect without the earlier ones.
 			g.generation = max(g.generation, p.Generation+1)
 			g.cfg.Machine.Dropped(p)
 			continue
