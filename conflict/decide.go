@@ -155,16 +155,20 @@ func Decide(d *Decision, env *Env, st *Stored, m *event.Mutation) {
 	r := decider{d: d, env: env, m: m, st: *st, rule: RuleTimestamp}
 	r.begin()
 	switch {
+	// The origin removed the key without knowing of a later EXPIRE here. Each cluster expires for
+	// itself.
 	case m.Expires():
 		r.key(Ignore, NeverReplayed)
 	case m.Op == event.OpRange, !m.Op.Known():
 		r.key(Diverge, NoRule)
 	case copied(m):
 		r.decideCopy()
+	// This comes before tooOld, which would report a write that was here long ago as a divergence.
 	case r.settled(m.Version):
 		r.key(AlreadyApplied, SameVersion)
 	case onlyExpiry(m):
 		r.decideExpiry()
+	// A later delete may have lost its tombstone. Applying the write would bring the key back.
 	case r.tooOld():
 		r.key(Diverge, TooOld)
 	default:
@@ -176,6 +180,8 @@ func Decide(d *Decision, env *Env, st *Stored, m *event.Mutation) {
 	for i := range d.Outcomes {
 		d.Action = max(d.Action, d.Outcomes[i].Action)
 	}
+	// The whole mutation is decided again. Any register that was written now would then look like a
+	// conflict, or be changed twice.
 	if d.Action == Wait {
 		d.Emit, d.Heals, d.Again = d.Emit[:0], false, false
 	}
@@ -211,6 +217,7 @@ type decider struct {
 // begin drops a tombstone below the watermark, and takes the stored expiry as a starting point.
 func (r *decider) begin() {
 	st := &r.st
+	// Such a tombstone is reclaimed at some time. The decision must not depend on when.
 	if !st.Exists && st.Forgotten(r.env.Watermark) {
 		st.Meta = event.Meta{}
 	}

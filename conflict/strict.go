@@ -104,6 +104,8 @@ func (r *decider) belowFloor() {
 // changeList applies a change to a stored list. Lists with the same version have the same items at
 // the same places in every cluster.
 func (r *decider) changeList(c int) {
+	// A change names items by their place. On any other list it would hit other items, and the
+	// clusters would differ without a record.
 	if c < 0 || r.m.Prev != r.st.Version || r.lacksParts() {
 		r.apart(NotPrev)
 		return

@@ -218,6 +218,8 @@ func (f *flight) readAll(deadline *time.Timer) error {
 		} else if err != nil {
 			return err
 		}
+		// The next step may free the request's buffer, which the writing goroutine could still be
+		// reading.
 		<-d.written
 		deadline.Stop()
 		f.measure(d, resp, answered)

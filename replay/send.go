@@ -119,6 +119,7 @@ func (w *Writer) arrivedLocked(l *lane, p *request, resp *replaypb.ApplyResponse
 		l.checkpoint = cursorOf(resp.Reached)
 	}
 	switch {
+	// The target has lost changes that it had confirmed. Going on would leave them out for good.
 	case l.checkpoint.Compare(before) < 0:
 		w.failLocked(l.gap(l.checkpoint, before))
 		return false
@@ -132,6 +133,7 @@ func (w *Writer) arrivedLocked(l *lane, p *request, resp *replaypb.ApplyResponse
 	l.time = max(l.time, p.time)
 	l.figures.ranges++
 	w.meter.Messages.Add(uint64(p.mutations))
+	// Only the target's own checkpoint frees a request. Until then it may have to be sent again.
 	l.doneLocked(p)
 	return true
 }

@@ -143,6 +143,8 @@ func (r *Reader) Next() (*Item, error) {
 		if r.done {
 			return nil, io.EOF
 		}
+		// Checked events come before the next message. A bookmark that passed them would let the
+		// caller store a position beyond events that it never got.
 		if r.in.left() {
 			if item := r.takeEvent(); item != nil {
 				return item, nil
@@ -227,6 +229,7 @@ func (r *Reader) begin(b *feedpb.Base) error {
 	if !r.begun {
 		known, position = r.cfg.From.history, r.cfg.From.position
 	}
+	// After a rebuild the same positions name other entries, so the history comes first.
 	if err := sameHistory(r.name(), position, known, st.History); err != nil {
 		return err
 	}
@@ -242,6 +245,8 @@ func (r *Reader) begin(b *feedpb.Base) error {
 	if st.Cluster != r.last.Cluster {
 		return mismatch(r.name(), r.last.Position, fmt.Sprintf("it is of cluster %q, the replica is of %q", r.last.Cluster, st.Cluster))
 	}
+	// A later start would skip events. Another chain means that the replica's log isn't the one that
+	// was read so far.
 	if c := st.Position.Compare(r.last.Position); c > 0 || c == 0 && st.Chain != r.last.Chain {
 		return mismatch(r.name(), r.last.Position, fmt.Sprintf("the stream continued after %s with chain %s, "+
 			"before it was %s", st.Position, st.Chain, r.last.Chain))
@@ -257,6 +262,8 @@ func (r *Reader) takeBatch(b *feedpb.Batch) error {
 		return err
 	}
 	r.reading, r.checking = time.Duration(b.ReadingNs), time.Since(began)
+	// takeEvent drops repeated events unseen. They must be the ones that were returned, or the new
+	// events would continue another log.
 	if before {
 		if err := r.checkRepeats(); err != nil {
 			return r.in.refuse(err)

@@ -58,6 +58,8 @@ func (in *incoming) check(b *feedpb.Batch) (err error) {
 		if err != nil {
 			return in.refuse(err)
 		}
+		// Entries that are no events leave holes between the positions. So only this link shows a
+		// missing event.
 		if prev != st.Position {
 			return in.refuse(fmt.Errorf("feed: a gap: event %s names %s as the one before it, but %s came before", position, prev, st.Position))
 		}
@@ -88,6 +90,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func checksum(records []byte) uint32 { return crc32.Checksum(records, castagnoli) }
 
 func (in *incoming) refuse(err error) error {
+	// None of the batch is returned: only the chain at its end vouches for its first events.
 	in.chains = in.chains[:0]
 	return err
 }

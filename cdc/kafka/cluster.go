@@ -29,7 +29,7 @@ type cluster struct {
 	dialer  *dialer
 	brokers brokers
 	poller  *poller
-	// atOnce bounds the number of requests that with runs on one broker; 0 means no bound.
+	// atOnce is the most requests that may run on one broker at a time; 0 means any number.
 	atOnce int
 	// reached says that a broker has answered a request. Until then, a wrong URI is likelier than a restart.
 	reached atomic.Bool

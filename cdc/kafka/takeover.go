@@ -50,6 +50,7 @@ func (s *stream) takeOver(ctx context.Context) (*tail, error) {
 		return nil, err
 	}
 	s.sink.log.Debug("kafka: takes a partition over", "topic", s.topic, "partition", s.partition, "producer", s.producer.id, "epoch", s.producer.epoch)
+	// This is read before the fence is written, so that a disruption during that write counts.
 	disruptions := s.sink.cluster.disruptions.Load()
 	fence, err := s.fence(ctx, &s.producer)
 	if err != nil {
@@ -61,10 +62,14 @@ func (s *stream) takeOver(ctx context.Context) (*tail, error) {
 	}
 	s.producer.sequence = s.producer.after(1)
 	t := newTail(s.id)
+	// The end is read only behind the fence. The old owner could otherwise write in between, and
+	// this one would repeat those records.
 	if err := s.readTail(ctx, t, fence); err != nil {
 		return nil, err
 	}
 	for range maxFences {
+		// This owner may have stood still, and have got the highest epoch after its successor. Only
+		// the claims in the tail show that.
 		if err := t.check(s); err != nil {
 			return nil, err
 		}
@@ -130,6 +135,7 @@ func (s *stream) fence(ctx context.Context, p *producer) (int64, error) {
 	write := func(_ int, send func([]byte) error) error { return send(b) }
 	offsets, err := s.send(ctx, &round{batches: 1, write: write})
 	offset := offsets[0]
+	// Without its offset, nothing tells where the old owner's records end.
 	if err == nil && offset < 0 { // a repeated batch whose offset the broker doesn't know any more
 		err = kafkago.DuplicateSequenceNumber
 	}

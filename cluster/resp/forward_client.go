@@ -315,6 +315,8 @@ func (p *nodeStream) removeFlight(a *forwardpb.Answer, now time.Time) *flight {
 	defer p.mu.Unlock()
 	fl := p.mu.flights[a.Id]
 	if fl != nil {
+		// Whoever removes a flight ends it. So an answer and a timeout can't both give it an
+		// outcome.
 		delete(p.mu.flights, a.Id)
 		p.mu.points.note(fl.lane, a, now)
 	}
@@ -330,6 +332,8 @@ func (p *nodeStream) fail(unrun bool) {
 	p.mu.queue, p.mu.bytes, p.mu.cancels = nil, 0, nil
 	p.mu.Unlock()
 	for _, fl := range flights {
+		// A write that was sent may have run. Without that proof it goes to a recall, not to another
+		// node.
 		fl.sent = fl.sent && !unrun
 		fl.lose(p.f.srv)
 	}

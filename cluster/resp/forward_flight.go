@@ -27,7 +27,7 @@ type flight struct {
 
 func newFlight(s *Server, l *lane, done func()) *flight {
 	fl := &flight{lane: l, done: done, wire: encodeLane(l), since: s.now()}
-	fl.wire.User = s.laneUsers.of(l)
+	fl.wire.User = s.laneUsers.encodeCaller(l)
 	fl.size = len(fl.wire.Commands) + len(fl.wire.User) + laneOverhead
 	for _, t := range fl.wire.Transactions {
 		fl.size += len(t.Commands) + laneOverhead
@@ -86,6 +86,7 @@ func (fl *flight) end(s *Server) {
 	switch {
 	case !slices.ContainsFunc(fl.lane.calls, func(k *call) bool { return k.Outcome == command.Unknown }):
 		fl.done()
+	// Without a ticket the leader logs no receipt, so a missing one would prove nothing.
 	case fl.wire.Term == 0:
 		fl.abandon(s, oldJudgeText)
 	default:
@@ -156,6 +157,7 @@ func (fl *flight) answer(s *Server, a *forwardpb.Answer) {
 		case a.Refusal == forwardpb.Refusal_REFUSAL_MALFORMED && k.Spec.Name == command.DelPrefix.Name:
 			k.Reply.Buf, k.Outcome = append(k.Reply.Buf[:0], "-"+noRanges+"\r\n"...), command.Answered
 		case a.Refusal != forwardpb.Refusal_REFUSAL_NONE:
+		// The lane has run, so a damaged answer is no reason to send it again.
 		case !whole || int(a.Lengths[i]) > len(replies):
 			k.Discard(command.Unknown)
 		default:

@@ -29,8 +29,9 @@ const (
 	selectorBytes = 1 << 10
 )
 
-// of returns the encoded user of a lane's scripts, or nil if they may do everything.
-func (l *laneUsers) of(sent *lane) []byte {
+// encodeCaller returns the user who calls a lane's scripts, encoded. It returns nil if no ACL user
+// restricts them.
+func (l *laneUsers) encodeCaller(sent *lane) []byte {
 	for _, k := range sent.calls {
 		if user, ok := k.Scripting.Caller.(*acl.User); ok {
 			return l.encode(user)

@@ -147,6 +147,8 @@ func (v *servedStream) leave(sent <-chan struct{}) error {
 	v.mu.closing = true
 	v.mu.Unlock()
 	v.cancelAll()
+	// errLeft promises that a lane without an answer wasn't run, and the sender repeats it
+	// elsewhere. So it needs all running lanes to end, and all their answers to be sent.
 	v.held.Wait()
 	close(v.last)
 	late := time.NewTimer(lastWrite)
@@ -294,6 +296,7 @@ func (s *Server) find(namespace string, partition, partitions uint32) (Executor,
 
 // run answers a lane of reads immediately if this replica may. It submits everything else.
 func (v *servedStream) run(sender uint64, l *forwardpb.Lane) {
+	// The lane is counted before it runs, or leave could end the stream while it takes effect.
 	if !v.hold() {
 		v.answer(&forwardpb.Answer{Id: l.Id, Refusal: forwardpb.Refusal_REFUSAL_CLOSING})
 		return

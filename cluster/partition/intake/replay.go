@@ -91,10 +91,14 @@ func (c *rangeCall) run() (Ending, error) {
 		return Outdated, nil
 	}
 	at := &held.at
+	// The sender repeats a range whose answer was lost. Deciding it again could undo later writes
+	// here.
 	if n := at.Reached.Compare(c.rng.To); n > 0 || n == 0 && at.Time >= c.rng.Time {
 		c.done.Sender = *at
 		return Unchanged, nil
 	}
+	// A client's next write must get a version above the replayed ones, or the other cluster would
+	// take it for the older write.
 	if c.highest > 0 && !r.core.OpenAbove(c.highest) {
 		return Again, nil
 	}
@@ -118,6 +122,7 @@ func (c *rangeCall) refusal(held *knownSender) error {
 	if why := r.sources.needsSync(at, r.core.Store().Watermark()); why != "" {
 		return refusal(RefusedNeedsSync, at, "%s", why)
 	}
+	// The checkpoint would pass over the changes in between, and nobody would send them again.
 	if c.rng.From.Compare(at.Reached) > 0 {
 		return refusal(RefusedGap, at, "the range begins after %s, and what is here ends with %s", c.rng.From, at.Reached)
 	}
@@ -188,6 +193,8 @@ func (c *rangeCall) evaluate(b *Batch, at *store.Sender) (Ending, error) {
 	start := p.savepoint(at.Reached, 0)
 	end, full, err := c.decide(p, at, start)
 	if err != nil {
+		// The checkpoint stays, so the range comes again. Its changes must not be in the batch by
+		// then.
 		r.rollbackTo(b, &start)
 		return 0, err
 	}
@@ -196,6 +203,8 @@ func (c *rangeCall) evaluate(b *Batch, at *store.Sender) (Ending, error) {
 			return ending, err
 		}
 	}
+	// The checkpoint moves in the same event as the changes that were decided up to it. So each
+	// takes effect exactly once, without any fencing of writers.
 	c.move(b, at, &end)
 	return Written, nil
 }

@@ -9,6 +9,8 @@ import (
 // translate replaces the sender's cluster numbers in the range's versions by this partition's.
 func (c *rangeCall) translate() {
 	r := c.r
+	// A range is evaluated several times. Translating it twice would give its versions to other
+	// clusters.
 	if c.term != nil {
 		return
 	}
@@ -33,11 +35,14 @@ func (c *rangeCall) decide(p *replaying, at *store.Sender, start savepoint) (end
 		for j := range s.Event.Mutations {
 			m := &s.Event.Mutations[j]
 			before := store.MutationPosition{Position: s.Position, Done: s.number(j)}
+			// An earlier call or turn has written this one. A list's push would otherwise be made
+			// twice.
 			if before.Compare(at.Reached) < 0 {
 				p.replayed.Skipped += c.first()
 				continue
 			}
 			step := p.savepoint(before, decided)
+			// A turn ends between two groups, so that no reader sees half a transaction.
 			if last < 0 || s.Event.Mutations[last].Group != m.Group {
 				if groups = step; decided >= c.turn {
 					return groups, false, nil

@@ -48,7 +48,8 @@ func (s *Server) receive(from receiver) *parts {
 
 func (p *parts) end() { close(p.want) }
 
-// next returns a part that has to come. It waits for at most quiet.
+// next returns the next part of a request that is incomplete, so the end of the stream is an error. It
+// waits for at most p.quiet.
 func (p *parts) next(ctx context.Context) (*replaypb.ApplyRequest, error) {
 	msg, err := p.within(ctx, p.quiet)
 	if errors.Is(err, io.EOF) {

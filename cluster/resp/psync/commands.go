@@ -92,7 +92,8 @@ local before = redis.call('LINDEX', KEYS[1], i - 1)
 redis.call('LSET', KEYS[1], i - 1, ARGV[3])
 redis.call('LINSERT', KEYS[1], 'AFTER', ARGV[3], ARGV[2])
 return redis.call('LSET', KEYS[1], i - 1, before)`
-	// mark stands for an item that is looked for. No client has an item like this.
+	// Redis inserts and removes list items by value, and our events by index. So the item at the index
+	// is first set to mark, a value that no client uses.
 	mark = "\x00zankv:psync:5f0b8ad2c7414ee39d0c1b6f5a7f2e64\x00"
 )
 

@@ -17,7 +17,7 @@ type era struct {
 	from, until uint64
 }
 
-// growths are those that an archive has noted, oldest first.
+// growths lists each time that the namespace got more partitions, as its archive has it, oldest first.
 type growths []archive.Growth
 
 // readGrowths reads the notes of partition 0, which is there before and after each growth.
