@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// lastRelease is 1.3.0.
-const lastRelease = "179140d0"
+// lastRelease is 1.4.0.
+const lastRelease = "80bfb793"
 
 // releasedPackage builds the .deb of the last release, and returns its directory.
 func releasedPackage(t *testing.T) string {

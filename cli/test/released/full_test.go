@@ -30,6 +30,7 @@ var fullSamples = map[string]fullSample{
 	"05b66c8f": sampleWithUserAndIndex, // its user has a record of its own in etcd
 	"ebaa7733": sampleWithUserAndIndex,
 	"a6834077": sampleWithUserAndIndex,
+	"f15a155c": sampleWithUserAndIndex,
 }
 
 var sampleWithUserAndIndex = fullSample{

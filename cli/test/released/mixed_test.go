@@ -14,8 +14,10 @@ import (
 )
 
 const (
-	// lastRelease is 1.3.0.
-	lastRelease = "179140d0"
+	// lastRelease is 1.4.0.
+	lastRelease = "80bfb793"
+	// patchlessRelease is 1.3.0, the last whose plans repair only whole keys.
+	patchlessRelease = "179140d0"
 	// plainLogRelease is 1.2.0, the last without summaries and side files in its log. Its topics always grow with
 	// their namespace.
 	plainLogRelease = "3823983c"
@@ -63,7 +65,9 @@ func TestRecentReleases(t *testing.T) {
 	must(t, processes.SeeSources())
 	current, err := processes.Build(false)
 	must(t, err)
-	for version, commit := range map[string]string{"1.3.0": lastRelease, "1.2.0": plainLogRelease} {
+	for version, commit := range map[string]string{
+		"1.4.0": lastRelease, "1.3.0": patchlessRelease, "1.2.0": plainLogRelease,
+	} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			last, err := processes.BuildRelease(commit)
