@@ -41,8 +41,8 @@ func durableSections(o *Options) []Section {
 	basic.compare("through a node that doesn't lead", get, follower, primary, aims{0.9, 0.8}, aims{})
 
 	types := Section{
-		Name: durableTypesName, About: "other writes at the leader of 3 replicas, against Valkey with 2",
-		Systems: []System{valkey3, zankv3},
+		Name: durableTypesName, About: "other writes with three copies and with one, against Valkey",
+		Systems: []System{valkey3, valkey1, zankv3, zankv1},
 	}
 	for _, op := range []operation{
 		{"HSET", 1, []string{"HSET", "hash:" + randomInt, "field", value[len(randomInt):] + randomInt}}, // else it changes nothing
@@ -51,6 +51,7 @@ func durableSections(o *Options) []Section {
 		{"SET of 4 KiB", 10, []string{"SET", "large:" + randomInt, noise(4 << 10)}},
 	} {
 		types.compare("at the leader", op, leader, primary, aims{}, aims{})
+		types.compare("1 replica", op, alone, single, aims{}, aims{})
 	}
 	return []Section{basic, types}
 }
