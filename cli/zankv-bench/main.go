@@ -22,7 +22,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := program.Dispatch(ctx, app(), os.Args); err != nil {
-		fmt.Fprintln(os.Stderr, "zankv-bench:", err)
+		program.PrintError(os.Stderr, "zankv-bench", err)
 		stop()
 		os.Exit(1)
 	}

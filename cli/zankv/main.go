@@ -3,7 +3,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,9 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/program"
-	"github.com/zankv/zankv/cli/internal/systemd"
 	"github.com/zankv/zankv/cluster/engine/rocks"
 	"github.com/zankv/zankv/cluster/monitoring/loglevel"
 )
@@ -33,11 +30,7 @@ func main() {
 	ctx, stop := untilSignal()
 	defer stop()
 	if err := program.Dispatch(ctx, app(), os.Args); err != nil && !errors.Is(err, context.Canceled) {
-		f := failure.Failure{Message: err.Error(), Action: failure.ReadOnlyRemedy(err)}
-		if known, ok := errors.AsType[*failure.Failure](err); ok {
-			f.Action = cmp.Or(known.Action, f.Action)
-		}
-		f.Print(systemd.Journal(os.Stderr, systemd.Error), "zankv")
+		program.PrintError(os.Stderr, "zankv", err)
 		stop()
 		os.Exit(1)
 	}

@@ -8,6 +8,7 @@ package program
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -100,6 +101,15 @@ func Dispatch(ctx context.Context, app *cli.App, args []string) error {
 		Warn(app, warning)
 	}
 	return withLikelyOption(app.RunContext(ctx, args), app, args)
+}
+
+// PrintError prints an error of Dispatch with its remedy, for a program that has no error codes.
+func PrintError(stderr io.Writer, name string, err error) {
+	f := failure.Failure{Message: err.Error(), Action: failure.ReadOnlyRemedy(err)}
+	if known, ok := errors.AsType[*failure.Failure](err); ok {
+		f.Action = cmp.Or(known.Action, f.Action)
+	}
+	f.Print(systemd.Journal(stderr, systemd.Error), name)
 }
 
 // Warn prints a warning on standard error.

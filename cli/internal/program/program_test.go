@@ -100,3 +100,11 @@ func TestExitWithoutMessage(t *testing.T) {
 		t.Errorf("exit %d\n%s%s", code, stdout, stderr)
 	}
 }
+
+func TestPrintError(t *testing.T) {
+	a, _, stderr := app()
+	PrintError(stderr, "x", Dispatch(t.Context(), a, []string{"x", "fnid"}))
+	if want := "x: there is no command \"fnid\"; see x --help\nx: did you mean x find?\n"; stderr.String() != want {
+		t.Errorf("got %q, want %q", stderr, want)
+	}
+}
