@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// lastRelease is 1.4.0.
-const lastRelease = "80bfb793"
+// The commit of the last release, and what its programs print as their version.
+const lastRelease, lastVersion = "80bfb793", ` 1\.4\.0\b`
 
 // releasedPackage builds the .deb of the last release, and returns its directory.
 func releasedPackage(t *testing.T) string {
@@ -63,7 +63,7 @@ func TestLifeOfMachines(t *testing.T) {
 	current := regexp.QuoteMeta(sh.run("zankv --version"))
 	rollTo(t, sh, "/new", current)
 	healthy()
-	rollTo(t, sh, "/released", ` 1\.3\.0\b`)
+	rollTo(t, sh, "/released", lastVersion)
 	healthy()
 	rollTo(t, sh, "/new", current)
 	healthy()
