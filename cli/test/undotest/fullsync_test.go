@@ -406,3 +406,34 @@ func TestSyncEndsDuringABackup(t *testing.T) {
 		p.run(0, "backup --qps 0 --data-dir backup --again")
 	})
 }
+
+// A standby removes expired keys before its primary does. So the sync that begins the link back lacks some, and the
+// primary's readers have missed no change.
+func TestLinkBackWhileKeysExpire(t *testing.T) {
+	withPair(t, 1, 1, func(p *pair) {
+		p.sync(p.a, p.b, "1GB")
+		p.pass(time.Minute)
+		in := " --nodes " + p.a.GRPC
+		p.run(0, "zankv-cdc changefeed create -c strict --on-gap fail --sink-uri file://"+p.dir+"/strict"+in)
+		p.run(0, "backup --qps 0 --data-dir backup --archive file://"+p.dir+"/archive"+in)
+		stored := func(c *virtual.Cluster) int64 { return c.Client(0).DBSize(p.Context()).Val() }
+		lasting := stored(p.a)
+		p.each(p.a, func(kind [3]string) string {
+			return strings.ReplaceAll(kind[0], "K", "K:brief") + "; expire K:brief 20; hsetex K:f ex 20 fields 1 a 1"
+		})
+		p.pass(20 * time.Second)
+		for began := time.Now(); stored(p.b) > lasting && time.Since(began) < time.Minute; {
+			p.pass(100 * time.Millisecond)
+		}
+		if stored(p.a) == lasting || stored(p.b) != lasting {
+			p.Fatalf("only the primary should have more than %d keys: %d and %d", lasting, stored(p.a), stored(p.b))
+		}
+		p.sync(p.b, p.a, "1GB")
+		p.pass(2 * time.Minute)
+		p.run(0, "zankv-cdc changefeed query -c strict"+in, "normal")
+		p.run(0, "backup verify backup")
+		if stored(p.a) != lasting {
+			p.Errorf("the primary has %d keys, want %d", stored(p.a), lasting)
+		}
+	})
+}

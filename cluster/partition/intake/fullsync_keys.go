@@ -204,13 +204,18 @@ func (c *chunkCall) step(at *store.Sender) (done bool, err error) {
 		return !c.chunk.End || err != nil || c.ends(), err
 	}
 	c.visited++
-	switch {
-	case !row && !c.sends(at, key):
+	if row {
+		return false, c.beginKey(key)
+	}
+	switch left, err := c.leavesAlone(at, key); {
+	case err != nil:
+		return false, err
+	case left:
 		c.at.after = append(c.scratch[:0], key...)
 		c.scratch = c.at.after
 		c.walk.Next()
 		return false, nil
-	case !row && c.lacks(at, key):
+	case c.lacks(at, key):
 		c.at.after = bytes.Clone(key) // a copy, because a rollback may restore the previous cursor
 		c.walk.Next()
 		return false, nil
