@@ -44,6 +44,7 @@ func TestDrills(t *testing.T) {
 		"growth before commit":         func(d *drill) { d.growWhileTopicsMove(d.standby, "commit") },
 		"growth before accept":         func(d *drill) { d.growWhileTopicsMove(d.standby, "accept") },
 		"overtaken drain":              (*drill).failBackAfterDrain,
+		"two aborts":                   (*drill).abortTwice,
 		"successor without a broker":   (*drill).takeOverWithoutBroker,
 		"doctor after a switch":        (*drill).askDoctorAfterSwitch,
 		"outbox in a planned switch":   (*drill).outboxInPlannedSwitch,

@@ -106,6 +106,21 @@ func (h *handover) overtaken() {
 	h.conclude(r, 0, 3, 5, 6)
 }
 
+// abortTwice lets a colleague end an abort whose command has yet to resume the changefeeds.
+func (d *drill) abortTwice() {
+	d.work(20)
+	d.switchWith(func(h *handover) {
+		h.interrupt(h.ada, h.forward, &trap{mishap: kill, from: `"kind":"commit"`})
+		r := h.launch(h.bob, h.back, &trap{mishap: suspend, after: "undone: clients can write"})
+		h.watch(r)
+		h.conclude(h.launch(h.ada, h.back, nil))
+		r.host.Isolate(false)
+		h.conclude(r)
+	})
+	d.work(20)
+	d.verifyTopic()
+}
+
 // dieInSwitch lets the primary die after a killed switchover. After the failover, its operator tries to clean up.
 func (d *drill) dieInSwitch(trap *trap) {
 	h := d.prepareSwitch()

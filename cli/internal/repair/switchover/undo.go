@@ -44,13 +44,24 @@ func (p *planned) undoNamespaces(ctx context.Context, names []string) error {
 		}
 		p.say(Line{Step: stepStop, State: Undone, Message: p.roleOfFrom()})
 	}
+	var resumed []string
+	aborted := r.a // a read below replaces r.a
 	for _, name := range r.due(names, primaries.Resume) {
-		if err := resumeFeeds(ctx, r.from, p.From, name, r.a[name]); err != nil {
+		side := aborted[name]
+		err := resumeFeeds(ctx, r.from, p.From, name, side)
+		// Another run may have ended the same switch. An error would suggest a failover, although clients can write.
+		if errors.Is(err, errOvertaken) && r.read(ctx) == nil {
+			if now := r.a[name].Switch; now == nil || now.ID != side.Switch.ID {
+				continue
+			}
+		}
+		if err != nil {
 			return err
 		}
+		resumed = append(resumed, name)
 		p.say(Line{Step: stepDrain, State: Undone, Message: "resumed the changefeeds of " + name})
 	}
-	return r.pass(ctx, names, primaries.Resume)
+	return r.pass(ctx, resumed, primaries.Resume)
 }
 
 // undoOwn undoes this run's switch, unless it has committed a namespace. It goes on after Ctrl-C.
