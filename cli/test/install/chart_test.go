@@ -107,7 +107,7 @@ func (r *release) check(nodeList string, client ...string) []pod {
 	r.run(etcd[0], nodes[0], drivers[0])
 	r.waiting(etcd[0])
 	r.waiting(drivers[0])
-	nodes[0].probe(t, nodes[0].spec.Startup, "(406|000)")
+	nodes[0].probe(t, nodes[0].spec.Startup, "503") // it waits for its id from etcd
 	r.run(slices.Concat(etcd[1:], nodes[1:], drivers[1:])...)
 	r.ready(slices.Concat(etcd, nodes, drivers)...) // helm --wait runs the job only then
 	setUp()
