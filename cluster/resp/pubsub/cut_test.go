@@ -163,6 +163,27 @@ func TestShortCut(t *testing.T) {
 	}
 }
 
+// A loss keeps its place among the messages that wait for a node.
+func TestLose(t *testing.T) {
+	onSites(t, 2, func(t *testing.T, s *sites) {
+		near, far, other := s.a.listen(Channel, "c"), s.b.listen(Channel, "c"), s.b.listen(Channel, "d")
+		s.cutAndReset(true)
+		for _, text := range []string{"1", "2"} {
+			s.a.say(Channel, "c", text)
+			s.a.say(Channel, "d", text)
+			s.a.Lose(Topic{"ns", Channel, "c"})
+		}
+		s.cutAndReset(false)
+		time.Sleep(time.Minute)
+		near.want(t, "1", lost)
+		far.want(t, "1", lost)
+		other.want(t, "1", "2")
+		s.a.Lose(Topic{Namespace: "ns", Kind: AnyKind})
+		time.Sleep(time.Second)
+		other.want(t, "1", "2", lost)
+	})
+}
+
 // During a long cut, a third node tells exactly those subscribers who miss a message.
 func TestLongCut(t *testing.T) {
 	for _, name := range []string{"both ways", "from the publisher", "with a reset"} {

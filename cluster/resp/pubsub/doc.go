@@ -31,7 +31,8 @@
 //  3. Publish never waits for a subscriber or a node. At most Options.QueueBytes and one message are
 //     kept for a node, and maxLossBytes of topics.
 //  4. A node gets every message, unless the sender holds a lease on its topics (lease.go).
-//  5. A node's death, freeze or restart causes no Message.Lost on other nodes, except for Changes.
+//  5. A node's death, freeze or restart causes no Message.Lost on other nodes, except for Changes, or
+//     unless a publisher calls Lose.
 //
 // # Concurrency
 //

@@ -22,7 +22,7 @@ func (b *Broker) tellLossesLocked(from uint64, losses []*pubsubpb.Loss, received
 		}
 		at, published := topicOf(l.Topic), before(now, l.Age)
 		m := &Message{Namespace: at.Namespace, Kind: at.Kind, Channel: []byte(at.Name), Lost: true}
-		if at.Kind != anyKind {
+		if at.Kind != AnyKind {
 			told += b.deliverLocked(m, published)
 			continue
 		}
@@ -35,6 +35,17 @@ func (b *Broker) tellLossesLocked(from uint64, losses []*pubsubpb.Loss, received
 	if told > 0 {
 		b.opt.Logger.Warn("subscribers have missed a node's messages, and are disconnected",
 			"node", from, "subscriptions", told)
+	}
+}
+
+// Lose takes the place of Publish for a message that can't be sent. Its subscribers on all nodes get Message.Lost.
+func (b *Broker) Lose(at Topic) {
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	now, topic := time.Now(), wireTopic(at.Namespace, at.Kind, []byte(at.Name))
+	b.tellLossesLocked(b.opt.Node, []*pubsubpb.Loss{{Topic: topic, Number: 1}}, 0, now)
+	for _, l := range b.links {
+		l.send(kept{message: &pubsubpb.Message{Topic: topic}, published: now, lost: true})
 	}
 }
 
@@ -83,7 +94,7 @@ func (l *link) carry(report *pubsubpb.Report) {
 // asChanges returns the losses that release 1.4.0 understands: those of Changes, as messages without a payload.
 func asChanges(losses []*pubsubpb.Loss) (messages []*pubsubpb.Message) {
 	for _, l := range losses {
-		if kind := Kind(l.Topic.Kind); kind == Changes || kind == anyKind {
+		if kind := Kind(l.Topic.Kind); kind == Changes || kind == AnyKind {
 			messages = append(messages, &pubsubpb.Message{Topic: wireTopic(l.Topic.Namespace, Changes, nil)})
 		}
 	}

@@ -20,6 +20,7 @@ type kept struct {
 	message   *pubsubpb.Message
 	published time.Time
 	wanted    bool // the node was known to have a subscriber
+	lost      bool // it has only a topic, and is sent as a loss
 }
 
 func (k *kept) size() int { return len(k.message.Topic.Name) + len(k.message.Payload) + overhead }
@@ -76,7 +77,7 @@ func (o *outbox) giveUpOldest() (dropped uint64) {
 	m := o.removeOldest()
 	at := topicOf(m.message.Topic)
 	if _, known := o.losses[at]; !known && o.lossBytes+lossSize(at) > maxLossBytes {
-		at = Topic{Namespace: at.Namespace, Kind: anyKind}
+		at = Topic{Namespace: at.Namespace, Kind: AnyKind}
 	}
 	was, known := o.losses[at]
 	if !known {
@@ -127,12 +128,17 @@ func (o *outbox) fill(f *pubsubpb.Frame, now time.Time) {
 	}
 	size := 0
 	for _, m := range o.queue[o.sent-o.removed:] {
-		if size >= frameTarget {
+		// The receiver takes a frame's losses first, and counts its messages back from the last number.
+		if size >= frameTarget || m.lost && len(f.Messages) > 0 {
 			break
 		}
-		f.Messages, f.Ages = append(f.Messages, m.message), append(f.Ages, age(m.published, now))
 		size += m.size()
 		o.sent++
+		if since := age(m.published, now); m.lost {
+			f.Losses = append(f.Losses, &pubsubpb.Loss{Topic: m.message.Topic, Number: o.sent, Age: since})
+		} else {
+			f.Messages, f.Ages = append(f.Messages, m.message), append(f.Ages, since)
+		}
 	}
 	if o.sent > from {
 		f.Last, o.unasked = o.sent, o.unasked+size

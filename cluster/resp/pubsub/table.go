@@ -9,7 +9,7 @@ import (
 type Kind uint8
 
 const (
-	anyKind Kind = 0 // in a loss, all topics of a namespace
+	AnyKind Kind = 0 // in a loss, all topics of a namespace
 	Channel Kind = 1
 	Pattern Kind = 2 // all channels that match a glob-style pattern
 	Shard   Kind = 3 // a shard channel, which no pattern matches
