@@ -211,8 +211,8 @@ type Context struct {
 	Ahead Ahead
 	// More is set by a command that isn't done. The caller then commits the emitted mutations,
 	// drops this reply, and runs the same command again with Resume = More. If the command is a
-	// barrier, nothing else is evaluated in between. The command may also begin again, if the leader
-	// changes. Run sets More to nil when the command is done. The caller owns the slice.
+	// barrier, nothing else is evaluated in between. pages.go says what happens if the leader changes.
+	// Run sets More to nil when the command is done. The caller owns the slice.
 	More []byte
 
 	row  row            // the last key that was looked up
@@ -348,6 +348,9 @@ type Spec struct {
 	// Indivisible reports whether the arguments have a condition on all keys together. The keys must
 	// then lie in one partition, whatever Gather says. It may be nil.
 	Indivisible func(args [][]byte) bool
+	// BeginsAgain reports whether a command that works in pages gives a true reply if it is interrupted and
+	// begins again. It may be nil.
+	BeginsAgain func(args [][]byte) bool
 	// Run evaluates the command; nil for ScopeConnection. Args must have passed Check. An error
 	// means that the state could not be read. The client then gets an error reply, the caller
 	// discards the emitted mutations, and the node handles the fault. A client's mistakes are
@@ -398,7 +401,7 @@ const (
 	// Elsewhere: this replica isn't the leader. It did not run the request and never will, so the
 	// request can safely be sent to the leader, which Leader names if it is known.
 	Elsewhere
-	// Unknown: it was proposed and may or may not take effect. Reply holds the error for the
+	// Unknown: it was proposed, and may take effect, in whole or in part. Reply holds the error for the
 	// client.
 	Unknown
 )
@@ -446,6 +449,8 @@ type Request struct {
 	Client uint64
 	// Alone is set by the partition. The request then runs when nothing else is in flight.
 	Alone bool
+	// Paged says that a page of the request may have taken effect (pages.go).
+	Paged bool
 	// ReadStale lets any replica answer a read from its applied state.
 	ReadStale bool
 	Scripting Scripting
@@ -465,8 +470,7 @@ type Result struct {
 	// Leader is the raft id of the leader if the outcome is Elsewhere, or 0 if the replica knows
 	// none.
 	Leader uint64
-	// Published are the messages that scripts of the request have published. The front end sends them
-	// if the outcome is Answered.
+	// Published are the messages that scripts of the request have published. The front end sends them.
 	Published []Publication
 	// Trace is set if Scripting.Mode asks for it and a script has called a command, or if Scripting.Caller has
 	// refused one.

@@ -29,7 +29,8 @@ var keyOperations = []*Spec{
 		Summary: "Returns the keys that match a pattern.", Since: "1.0.0", Group: "generic", Complexity: "O(N), N being the number of keys that begin as the pattern does"},
 	{Name: "flushall", Syntax: "[async=(ASYNC@4.0.0|SYNC@6.2.0)]",
 		Arity: -1, Flags: Write | Barrier, Scope: ScopeNamespace, Gather: GatherOK, Run: runFlushDB,
-		Categories: []string{"keyspace", "dangerous"}, Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
+		BeginsAgain: countsNothing,
+		Categories:  []string{"keyspace", "dangerous"}, Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 		Summary: "Removes all keys of the namespace.", Since: "1.0.0", Group: "server", Complexity: "O(1), or O(N) for N keys in a namespace that replicates"},
 }
 

@@ -14,7 +14,8 @@ var keyspaces = []*Spec{
 		Summary: "Returns the number of keys.", Since: "1.0.0", Group: "server", Complexity: "O(1)"},
 	{Name: "flushdb", Syntax: "[async=(ASYNC@4.0.0|SYNC@6.2.0)]",
 		Arity: -1, Flags: Write | Barrier, Scope: ScopeNamespace, Gather: GatherOK, Run: runFlushDB,
-		Categories: []string{"keyspace", "dangerous"}, Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
+		BeginsAgain: countsNothing,
+		Categories:  []string{"keyspace", "dangerous"}, Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 		Summary: "Removes all keys.", Since: "1.0.0", Group: "server", Complexity: "O(1), or O(N) for N keys in a namespace that replicates"},
 	DelPrefix,
 }

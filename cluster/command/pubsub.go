@@ -5,6 +5,28 @@ package command
 type Publication struct {
 	Sharded          bool // SPUBLISH
 	Channel, Message []byte
+	Loss             Loss
+}
+
+// Loss says how much of a Publication is missing. Its subscribers are disconnected instead of getting it. The numbers
+// are in the log, and are sent between nodes.
+type Loss uint8
+
+const (
+	// NoLoss means that the message can be sent.
+	NoLoss Loss = 0
+	// MessageLost means that only the channel is known, or that the script may not have taken effect.
+	MessageLost Loss = 1
+	// ChannelsLost stands for messages to any channels of the namespace.
+	ChannelsLost Loss = 2
+)
+
+// WithoutMessages returns the losses of some publications.
+func WithoutMessages(published []Publication) (lost []Publication) {
+	for _, p := range published {
+		lost = append(lost, Publication{Sharded: p.Sharded, Channel: p.Channel, Loss: MessageLost})
+	}
+	return lost
 }
 
 const (

@@ -24,9 +24,12 @@ type RecalledLane struct{ Number, After uint64 }
 // Verdict says what became of a recalled lane.
 type Verdict struct {
 	Kind VerdictKind
-	// Replies are those of the lane's first requests, if Kind is Decided. The other requests took no effect, and never
-	// will. An empty reply was too large for the log; its request took effect.
+	// Replies are those of the lane's first requests, if Kind is Decided. The other requests can be sent again: they
+	// took no effect and never will, or have only put off expiries. An empty reply was too large for the log; its
+	// request took effect.
 	Replies [][]byte
+	// Published has the messages of their scripts, by the index of the request.
+	Published map[int][]Publication
 }
 
 // VerdictKind says whether the log decides a lane, or why it doesn't. The numbers are sent between nodes.

@@ -107,8 +107,8 @@ func TestPageOfABarrierIsDropped(t *testing.T) {
 			r.lead.evaluateLanes(nil)
 		}))
 		answered(t, "the command", done)
-		if flush.Outcome != command.Elsewhere {
-			t.Errorf("outcome %d, want Elsewhere", flush.Outcome)
+		if !flush.MayBeginAgain() {
+			t.Errorf("got outcome %d with %q, want an interruption", flush.Outcome, flush.Reply.Buf)
 		}
 	})
 }

@@ -9,18 +9,21 @@ import (
 )
 
 // figures are a replica's counts since its start, or since ResetFigures.
-type figures struct{ hits, misses, expired atomic.Uint64 }
+type figures struct{ hits, misses, expired, receiptBytes atomic.Uint64 }
 
 // Figures are what a replica has done since its start, or since ResetFigures.
 type Figures struct {
 	Hits, Misses uint64 // keys that commands have looked up to read them, by whether they existed
 	Expired      uint64 // keys that were removed because they had expired
+	ReceiptBytes uint64 // of the committed entries that this replica has proposed; ResetFigures leaves it
 }
 
 // Figures returns the replica's counts. Any goroutine may call it.
 func (r *Replica) Figures() Figures {
 	f := &r.figures
-	return Figures{Hits: f.hits.Load(), Misses: f.misses.Load(), Expired: f.expired.Load()}
+	return Figures{
+		Hits: f.hits.Load(), Misses: f.misses.Load(), Expired: f.expired.Load(), ReceiptBytes: f.receiptBytes.Load(),
+	}
 }
 
 // ResetFigures sets the replica's counts to 0. Any goroutine may call it.

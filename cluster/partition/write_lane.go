@@ -73,7 +73,12 @@ func (l *lane) mayDrop(req *command.Request) bool {
 	return l.resume == nil && l.ahead == nil && !l.hasBlocked(req) && req.Spec.Scope != command.ScopeNamespace
 }
 
+// elsewhere ends a request that this replica can't finish.
 func elsewhere(req *command.Request, leader uint64) {
+	if req.Paged {
+		req.Interrupt()
+		return
+	}
 	req.Discard(command.Elsewhere)
 	req.Leader = leader
 }
@@ -94,6 +99,8 @@ func (l *lane) refuse(req *command.Request, text string) {
 
 // resolve sets the outcome of an evaluated request, and counts it as answered.
 func (l *lane) resolve(req *command.Request, outcome command.Outcome) {
-	req.Outcome = outcome
+	if req.Outcome = outcome; outcome == command.Answered {
+		req.AdmitPages()
+	}
 	l.open--
 }

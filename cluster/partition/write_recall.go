@@ -135,22 +135,39 @@ func (s *receiptSearch) run(ctx context.Context, log *wal.Group, last uint64) er
 	return ctx.Err()
 }
 
-func (s *receiptSearch) take(r *receipt) {
+// take adds a receipt to its lane's verdict. It returns false if the receipt is malformed.
+func (s *receiptSearch) take(r *receipt) (ok bool) {
 	v := s.open[r.lane]
 	if r.sender != s.Sender || v == nil {
-		return
+		return true
 	}
 	if s.first == nil {
 		s.first = v
 	}
-	switch s.bytes += len(r.reply); {
+	if n := uint64(len(v.Replies)); n > 0 && r.request == n-1 { // a command's last page brings its real reply
+		v.Replies = v.Replies[:n-1]
+	}
+	switch s.bytes += len(r.reply) + len(r.messages); {
 	case r.request != uint64(len(v.Replies)):
 		*v = command.Verdict{Kind: command.LogTooShort}
 	case s.bytes > recallBytes && v != s.first:
 		*v = command.Verdict{Kind: command.AskAgain}
 	default:
-		v.Replies = append(v.Replies, bytes.Clone(r.reply))
-		return
+		return r.appendTo(v)
 	}
 	delete(s.open, r.lane)
+	return true
+}
+
+// appendTo adds a copy of the receipt to a verdict. It returns false if the messages are malformed.
+func (r *receipt) appendTo(v *command.Verdict) (ok bool) {
+	published, ok := decodeMessages(bytes.Clone(r.messages))
+	if len(published) > 0 {
+		if v.Published == nil {
+			v.Published = map[int][]command.Publication{}
+		}
+		v.Published[len(v.Replies)] = published
+	}
+	v.Replies = append(v.Replies, bytes.Clone(r.reply))
+	return ok
 }

@@ -149,7 +149,7 @@ func TestLaneEndsAtAWriteInDoubt(t *testing.T) {
 	})
 }
 
-// The first page of a trim is committed, and the command may begin again. The read before it must not.
+// The first page of a trim is committed. Neither the command nor the read before it may run again.
 //
 //zankv:test system
 func TestReceiptsComeWithTheFirstPage(t *testing.T) {
@@ -162,9 +162,37 @@ func TestReceiptsComeWithTheFirstPage(t *testing.T) {
 		must(t, m.replica.WaitApplied(t.Context(), lane.After))
 		c.isolate(m, true)
 		testkit.Eventually(t, "another leads", func() bool { return c.serving() != nil && c.serving() != m })
-		c.wantRecalled(lane, command.Decided, ":12000\r\n")
+		c.wantRecalled(lane, command.Decided, ":12000\r\n", command.Interrupted)
 		if got := c.do("xlen", "s"); got != ":2000\r\n" {
 			t.Errorf("got %q entries, want those of the second page", got)
+		}
+	})
+}
+
+// A group of more pending entries than an event has room for is removed in pages.
+func TestLastPageReplacesTheReceipt(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		limits := command.Limits{Event: 20_000}
+		limits.SetDefaults()
+		fence := &fakeFence{}
+		c := newCluster(t, 3, func(o *Options) { o.Limits, o.MaxEventBytes, o.Fence = &limits, limits.Event, fence })
+		m := c.leader()
+		m.submit(streamRequest("xgroup create s g 0 mkstream"))
+		for i := range 200 {
+			m.submit(streamRequest("xadd s * f v"), streamRequest(fmt.Sprint("xreadgroup group g c", i%2, " streams s >")))
+		}
+		lane := m.ticket(1, "incr n", "xgroup delconsumer s g c0", "incr n")
+		m.submit(lane.Requests...)
+		c.wantRecalled(lane, command.Decided, ":1\r\n", ":100\r\n", ":2\r\n")
+
+		// A refusal between two pages must not say that nothing was changed.
+		removal := streamRequest("xgroup delconsumer s g c1")
+		done := m.pending(removal)
+		synctest.Wait()
+		fence.state.Store(uint32(FenceRefuses))
+		answered(t, "the removal", done)
+		if got := string(removal.Reply.Buf); !strings.HasPrefix(got, "-UNKNOWN") || !strings.Contains(got, "syncer") {
+			t.Errorf("got %q, want UNKNOWN with the reason", got)
 		}
 	})
 }
@@ -174,7 +202,7 @@ func TestLongReplies(t *testing.T) {
 		const largest = 2 << 20
 		c := newCluster(t, 1, func(o *Options) { o.MaxEventBytes = largest })
 		m := c.leader()
-		c.do("set", "long", strings.Repeat("x", receiptBacklog))
+		c.do("set", "long", strings.Repeat("x", freeReply+largeReplies))
 		split := m.ticket(1, "incr n", "get long", "incr n")
 		m.submit(split.Requests...)
 		wantOutcomes(t, split, command.Answered, command.Answered, command.Elsewhere)
@@ -249,14 +277,21 @@ func TestRecallObeysTheFence(t *testing.T) {
 func FuzzReceipts(f *testing.F) {
 	var r receipts
 	for number := range uint64(3) {
-		req := &command.Request{Reply: command.Reply{Buf: []byte(":1\r\n")}}
-		r.add(&command.Ticket{Sender: number / 2, Number: number << 20, Requests: []*command.Request{req}}, 0)
+		published := slices.Repeat([]command.Publication{{Channel: []byte("c"), Message: []byte("m")}}, int(number))
+		r.add(&command.Ticket{Sender: number / 2, Number: 1 + number<<20}, 0, []byte(":1\r\n"), published)
 		f.Add(event.AppendReceipts(event.Append(nil, &event.Event{Term: 1}), r.data))
 	}
 	f.Fuzz(func(t *testing.T, entry []byte) {
 		logged, data := event.CutReceipts(entry)
 		size := len(logged)
-		readReceipts(data, func(r *receipt) { size += len(r.reply) })
+		readReceipts(data, func(r *receipt) bool {
+			published, ok := decodeMessages(r.messages)
+			for _, p := range published {
+				size += len(p.Channel) + len(p.Message)
+			}
+			size += len(r.reply)
+			return ok
+		})
 		if size > len(entry) {
 			t.Errorf("found %d bytes in %d", size, len(entry))
 		}

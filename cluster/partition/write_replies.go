@@ -54,7 +54,7 @@ func (rs *replies) confirmed(number uint64, ok bool) {
 				unblockedByForce(a.req)
 			} else {
 				elsewhere(a.req, rs.leader)
-				outcome = command.Elsewhere
+				outcome = a.req.Outcome
 			}
 		}
 		a.lane.resolve(a.req, outcome)
@@ -73,17 +73,22 @@ func (rs *replies) resolveAnswers(b *batch, outcome command.Outcome) {
 	}
 	for _, a := range b.answers {
 		switch outcome {
+		case command.Answered:
+			a.req.Outcome = outcome
 		case command.Elsewhere:
 			elsewhere(a.req, rs.leader)
 			// The request is sent again. Its lane's later ones must not take effect before it.
 			a.lane.failed = true
 		case command.Unknown:
+			// The messages must not be sent without their script's changes, nor vanish if those take effect.
+			lost := command.WithoutMessages(a.req.Published)
 			a.req.Discard(outcome)
 			a.req.Reply.Error(unknownText)
+			a.req.Published = lost
 			// A recall may yet find that the request took effect. A later read of its lane would have missed that.
 			a.lane.failed = a.lane.failed || a.req.Ticket != nil
 		}
-		a.lane.resolve(a.req, outcome)
+		a.lane.resolve(a.req, a.req.Outcome)
 	}
 	for _, a := range b.answers {
 		if a.lane.failed && a.lane.next < len(a.lane.reqs) && a.lane.open == 0 {

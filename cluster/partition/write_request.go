@@ -125,21 +125,22 @@ func (ld *leader) setsAside(l *lane, e *evaluated) bool {
 // accept leaves a request's changes in the batch, and answers it with the batch or like a read.
 func (ld *leader) accept(l *lane, e *evaluated) {
 	req, b, changed := e.req, e.batch, e.emitted+e.own > 0
+	// The receipt shares the change's entry. A change without one would be run again after a recall.
+	if changed && !l.ticketed.record(e) {
+		ld.evaluator.rollback(b, e.before)
+		l.postpone(req)
+		l.fail(ld.replies.leader)
+		return
+	}
 	if e.emitted > 0 {
 		ld.proposer.nextGroup++
 		b.writers = appendWriters(b.writers, req, b.ev.Mutations[e.before:])
 	}
 	if e.ctx.More != nil || e.waits { // a command waits only when its changes are applied
-		if changed {
-			l.ticketed.logBefore(req, b) // the command itself may begin again
-		}
+		req.Paged = req.Paged || e.ctx.More != nil
 		ld.evaluator.watched.note(b.ev.Mutations[e.before:], b.ev.Wall)
 		ld.runAgain(l, req, e.ctx.More)
 		return
-	}
-	// The receipt shares the change's entry. A change without one would be run again after a recall.
-	if changed {
-		l.ticketed.log(req, b)
 	}
 	// The batch may yet be dropped. So a reply that shows a change of it has to wait for its outcome.
 	if e.emitted > 0 || e.dirty || l.last == b && l.open > 1 {

@@ -44,6 +44,7 @@ func (r *Replica) settle(b *batch, outcome command.Outcome) {
 		r.expirer.pageApplied(b)
 	} else if outcome == command.Answered {
 		b.tellApplied(r.opts.Observer, r.expirer.expired.told)
+		r.figures.receiptBytes.Add(uint64(len(b.receipts.data)))
 	}
 	r.replies.resolveAnswers(b, outcome)
 	r.proposer.recycle(b)

@@ -34,7 +34,7 @@ const (
 	laneOverhead = 64
 	// formerLeader is how long a write waits for the answer of a leader that has been replaced, before it is
 	// recalled. A leader that handed the partition over answers within this time, and its answer has more than
-	// the receipts: a script's messages, and replies of any size.
+	// the receipts: replies and messages of any size.
 	formerLeader = 400 * time.Millisecond
 )
 

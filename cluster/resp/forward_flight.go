@@ -111,9 +111,10 @@ func (fl *flight) abandon(s *Server, why string) {
 	fl.done()
 }
 
-// decide ends a flight with the logged replies of its first calls. The later calls took no effect.
-func (fl *flight) decide(s *Server, replies [][]byte) {
+// decide ends a flight with the logged replies and messages of its first calls. The later calls are sent again.
+func (fl *flight) decide(s *Server, v *forwardpb.Verdict) {
 	l, again := fl.lane, false
+	replies, published := v.Replies, publishedBy(v.Published)
 	l.recalls++
 	l.advanced = l.recalls <= maxRecalls
 	l.remote, l.shown = true, command.ReadPoint{} // the replies may show anything that is committed
@@ -132,9 +133,11 @@ func (fl *flight) decide(s *Server, replies [][]byte) {
 		case len(replies[i]) == 0:
 			k.Discard(command.Unknown)
 			k.Reply.Error(noReplyText)
+			k.Published = published[i]
 		default:
 			k.Discard(command.Answered)
 			k.receive(replies[i])
+			k.Published = published[i]
 			if k.Scripting.Mode&command.TraceReads != 0 { // the client must not cache what the script has read
 				k.Trace = &command.Trace{MoreReads: true}
 			}
@@ -179,10 +182,9 @@ func (fl *flight) answer(s *Server, a *forwardpb.Answer) {
 			calls[i].Unstored = true
 		}
 	}
-	for _, p := range a.Published {
-		if int(p.Command) < len(calls) {
-			k := calls[p.Command]
-			k.Published = append(k.Published, command.Publication{Sharded: p.Sharded, Channel: p.Channel, Message: p.Message})
+	for i, published := range publishedBy(a.Published) {
+		if i < len(calls) {
+			calls[i].Published = published
 		}
 	}
 	fl.end(s)

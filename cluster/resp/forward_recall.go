@@ -106,7 +106,7 @@ func decideAll(s *Server, flights []*flight, verdicts []*forwardpb.Verdict) (lef
 	for i, fl := range flights {
 		switch v := verdicts[i]; command.VerdictKind(v.Kind) {
 		case command.Decided:
-			fl.decide(s, v.Replies)
+			fl.decide(s, v)
 		case command.AskAgain:
 			left = append(left, fl)
 		case command.Superseded:
@@ -192,7 +192,11 @@ func (f *forwardService) Recall(ctx context.Context, req *forwardpb.RecallReques
 	}
 	answer := &forwardpb.Verdicts{}
 	for _, v := range verdicts {
-		answer.Verdicts = append(answer.Verdicts, &forwardpb.Verdict{Kind: uint32(v.Kind), Replies: v.Replies})
+		w := &forwardpb.Verdict{Kind: uint32(v.Kind), Replies: v.Replies}
+		for i, published := range v.Published {
+			w.Published = appendPublished(w.Published, i, published)
+		}
+		answer.Verdicts = append(answer.Verdicts, w)
 	}
 	return answer, nil
 }

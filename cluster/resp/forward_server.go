@@ -476,9 +476,7 @@ func answerOf(id uint64, exec Executor, reqs []*command.Request, large []bool) *
 		if r.Unstored {
 			a.Unstored = append(a.Unstored, uint32(i))
 		}
-		for _, p := range r.Published {
-			a.Published = append(a.Published, &forwardpb.Published{Command: uint32(i), Sharded: p.Sharded, Channel: p.Channel, Message: p.Message})
-		}
+		a.Published = appendPublished(a.Published, i, r.Published)
 	}
 	return a
 }

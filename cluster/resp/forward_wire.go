@@ -96,6 +96,30 @@ func encodeTransaction(req *command.Request) *forwardpb.Transaction {
 	return t
 }
 
+// appendPublished appends the messages of a lane's command with the given index.
+func appendPublished(dst []*forwardpb.Published, index int, published []command.Publication) []*forwardpb.Published {
+	for _, p := range published {
+		dst = append(dst, &forwardpb.Published{
+			Command: uint32(index), Sharded: p.Sharded, Channel: p.Channel, Message: p.Message, Loss: uint32(p.Loss),
+		})
+	}
+	return dst
+}
+
+// publishedBy returns the messages of a lane's commands by their index.
+func publishedBy(wire []*forwardpb.Published) map[int][]command.Publication {
+	if len(wire) == 0 {
+		return nil
+	}
+	published := map[int][]command.Publication{}
+	for _, p := range wire {
+		published[int(p.Command)] = append(published[int(p.Command)], command.Publication{
+			Sharded: p.Sharded, Channel: p.Channel, Message: p.Message, Loss: command.Loss(p.Loss),
+		})
+	}
+	return published
+}
+
 // sizeOf estimates a command's size in RESP.
 func sizeOf(args [][]byte) int {
 	n := 16

@@ -283,6 +283,11 @@ func (ls *lanes) settle(l *lane) bool {
 				left = append(left, k)
 				continue
 			}
+			if k.MayBeginAgain() {
+				k.Discard(command.Elsewhere)
+				k.Paged, left = true, append(left, k)
+				continue
+			}
 			switch {
 			case len(k.Reply.Buf) == 0 && !k.isLarge:
 				k.Reply.Error(unknownOutcome)
@@ -321,6 +326,9 @@ func (ls *lanes) giveUp() {
 				}
 				return noLeader
 			})
+			for _, k := range l.calls {
+				k.AdmitPages()
+			}
 			l.settled = true
 		}
 	}

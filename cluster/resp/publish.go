@@ -32,7 +32,7 @@ func (rd *round) publish(k *call) {
 	if k.Trace != nil && rd.scripts.c != nil {
 		rd.scripts.c.followTrace(k)
 	}
-	if k.Outcome != command.Answered || len(k.Published) == 0 {
+	if len(k.Published) == 0 {
 		return
 	}
 	rd.session.needsMaster = true // a standby runs a script that only publishes
@@ -48,8 +48,18 @@ func (rd *round) publish(k *call) {
 	}
 }
 
+// publish sends a message, or disconnects the subscribers who miss it.
 func (s *Server) publish(namespace string, p *command.Publication) (receivers int64) {
-	return s.channels.Publish(messageFor(namespace, p.Sharded, p.Channel, p.Message))
+	m := messageFor(namespace, p.Sharded, p.Channel, p.Message)
+	switch p.Loss {
+	case command.NoLoss:
+		return s.channels.Publish(m)
+	case command.MessageLost:
+		s.channels.Lose(pubsub.Topic{Namespace: namespace, Kind: m.Kind, Name: string(p.Channel)})
+	default:
+		s.channels.Lose(pubsub.Topic{Namespace: namespace, Kind: pubsub.AnyKind})
+	}
+	return 0
 }
 
 func messageFor(namespace string, sharded bool, channel, payload []byte) *pubsub.Message {

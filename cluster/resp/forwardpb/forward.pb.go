@@ -279,9 +279,11 @@ func (x *Verdicts) GetVerdicts() []*Verdict {
 
 // Verdict is a command.Verdict.
 type Verdict struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`
-	Replies       [][]byte               `protobuf:"bytes,2,rep,name=replies,proto3" json:"replies,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Kind    uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Replies [][]byte               `protobuf:"bytes,2,rep,name=replies,proto3" json:"replies,omitempty"`
+	// Release 1.5.0 lacks published.
+	Published     []*Published `protobuf:"bytes,3,rep,name=published,proto3" json:"published,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -326,6 +328,13 @@ func (x *Verdict) GetKind() uint32 {
 func (x *Verdict) GetReplies() [][]byte {
 	if x != nil {
 		return x.Replies
+	}
+	return nil
+}
+
+func (x *Verdict) GetPublished() []*Published {
+	if x != nil {
+		return x.Published
 	}
 	return nil
 }
@@ -1783,10 +1792,12 @@ func (x *Called) GetArgs() [][]byte {
 type Published struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// command is the index of the script's command in the lane.
-	Command       uint32 `protobuf:"varint,1,opt,name=command,proto3" json:"command,omitempty"`
-	Sharded       bool   `protobuf:"varint,2,opt,name=sharded,proto3" json:"sharded,omitempty"`
-	Channel       []byte `protobuf:"bytes,3,opt,name=channel,proto3" json:"channel,omitempty"`
-	Message       []byte `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	Command uint32 `protobuf:"varint,1,opt,name=command,proto3" json:"command,omitempty"`
+	Sharded bool   `protobuf:"varint,2,opt,name=sharded,proto3" json:"sharded,omitempty"`
+	Channel []byte `protobuf:"bytes,3,opt,name=channel,proto3" json:"channel,omitempty"`
+	Message []byte `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	// loss is a command.Loss. It is 0 if the command's outcome is "answered".
+	Loss          uint32 `protobuf:"varint,5,opt,name=loss,proto3" json:"loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1849,6 +1860,13 @@ func (x *Published) GetMessage() []byte {
 	return nil
 }
 
+func (x *Published) GetLoss() uint32 {
+	if x != nil {
+		return x.Loss
+	}
+	return 0
+}
+
 var File_forward_proto protoreflect.FileDescriptor
 
 const file_forward_proto_rawDesc = "" +
@@ -1868,10 +1886,11 @@ const file_forward_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\"A\n" +
 	"\bVerdicts\x125\n" +
-	"\bverdicts\x18\x01 \x03(\v2\x19.zankv.forward.v1.VerdictR\bverdicts\"7\n" +
+	"\bverdicts\x18\x01 \x03(\v2\x19.zankv.forward.v1.VerdictR\bverdicts\"r\n" +
 	"\aVerdict\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x18\n" +
-	"\areplies\x18\x02 \x03(\fR\areplies\"\xe8\x01\n" +
+	"\areplies\x18\x02 \x03(\fR\areplies\x129\n" +
+	"\tpublished\x18\x03 \x03(\v2\x1b.zankv.forward.v1.PublishedR\tpublished\"\xe8\x01\n" +
 	"\rStatusRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1e\n" +
 	"\n" +
@@ -1991,12 +2010,13 @@ const file_forward_proto_rawDesc = "" +
 	"\x06reason\x18\x01 \x01(\rR\x06reason\x12\x16\n" +
 	"\x06object\x18\x02 \x01(\fR\x06object\"\x1c\n" +
 	"\x06Called\x12\x12\n" +
-	"\x04args\x18\x01 \x03(\fR\x04args\"s\n" +
+	"\x04args\x18\x01 \x03(\fR\x04args\"\x87\x01\n" +
 	"\tPublished\x12\x18\n" +
 	"\acommand\x18\x01 \x01(\rR\acommand\x12\x18\n" +
 	"\asharded\x18\x02 \x01(\bR\asharded\x12\x18\n" +
 	"\achannel\x18\x03 \x01(\fR\achannel\x12\x18\n" +
-	"\amessage\x18\x04 \x01(\fR\amessage*\x87\x01\n" +
+	"\amessage\x18\x04 \x01(\fR\amessage\x12\x12\n" +
+	"\x04loss\x18\x05 \x01(\rR\x04loss*\x87\x01\n" +
 	"\aRefusal\x12\x10\n" +
 	"\fREFUSAL_NONE\x10\x00\x12\x14\n" +
 	"\x10REFUSAL_NOT_HERE\x10\x01\x12\x15\n" +
@@ -2056,35 +2076,36 @@ var file_forward_proto_goTypes = []any{
 var file_forward_proto_depIdxs = []int32{
 	2,  // 0: zankv.forward.v1.RecallRequest.lanes:type_name -> zankv.forward.v1.Recalled
 	4,  // 1: zankv.forward.v1.Verdicts.verdicts:type_name -> zankv.forward.v1.Verdict
-	26, // 2: zankv.forward.v1.Statuses.replicas:type_name -> zankv.forward.v1.Statuses.ReplicasEntry
-	7,  // 3: zankv.forward.v1.Statuses.cursor:type_name -> zankv.forward.v1.Cursor
-	10, // 4: zankv.forward.v1.Question.places:type_name -> zankv.forward.v1.Place
-	12, // 5: zankv.forward.v1.Points.points:type_name -> zankv.forward.v1.Point
-	19, // 6: zankv.forward.v1.Request.lanes:type_name -> zankv.forward.v1.Lane
-	14, // 7: zankv.forward.v1.Request.cancels:type_name -> zankv.forward.v1.Cancel
-	16, // 8: zankv.forward.v1.Transaction.watched:type_name -> zankv.forward.v1.Watch
-	0,  // 9: zankv.forward.v1.Part.refusal:type_name -> zankv.forward.v1.Refusal
-	15, // 10: zankv.forward.v1.Lane.transactions:type_name -> zankv.forward.v1.Transaction
-	21, // 11: zankv.forward.v1.Response.answers:type_name -> zankv.forward.v1.Answer
-	0,  // 12: zankv.forward.v1.Answer.refusal:type_name -> zankv.forward.v1.Refusal
-	25, // 13: zankv.forward.v1.Answer.published:type_name -> zankv.forward.v1.Published
-	22, // 14: zankv.forward.v1.Answer.traces:type_name -> zankv.forward.v1.Trace
-	24, // 15: zankv.forward.v1.Trace.called:type_name -> zankv.forward.v1.Called
-	23, // 16: zankv.forward.v1.Trace.denied:type_name -> zankv.forward.v1.Denial
-	8,  // 17: zankv.forward.v1.Statuses.ReplicasEntry.value:type_name -> zankv.forward.v1.ReplicaStatus
-	13, // 18: zankv.forward.v1.Forward.Exchange:input_type -> zankv.forward.v1.Request
-	1,  // 19: zankv.forward.v1.Forward.Recall:input_type -> zankv.forward.v1.RecallRequest
-	17, // 20: zankv.forward.v1.Forward.Read:input_type -> zankv.forward.v1.ReadRequest
-	5,  // 21: zankv.forward.v1.Forward.Status:input_type -> zankv.forward.v1.StatusRequest
-	20, // 22: zankv.forward.v1.Forward.Exchange:output_type -> zankv.forward.v1.Response
-	3,  // 23: zankv.forward.v1.Forward.Recall:output_type -> zankv.forward.v1.Verdicts
-	18, // 24: zankv.forward.v1.Forward.Read:output_type -> zankv.forward.v1.Part
-	6,  // 25: zankv.forward.v1.Forward.Status:output_type -> zankv.forward.v1.Statuses
-	22, // [22:26] is the sub-list for method output_type
-	18, // [18:22] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	25, // 2: zankv.forward.v1.Verdict.published:type_name -> zankv.forward.v1.Published
+	26, // 3: zankv.forward.v1.Statuses.replicas:type_name -> zankv.forward.v1.Statuses.ReplicasEntry
+	7,  // 4: zankv.forward.v1.Statuses.cursor:type_name -> zankv.forward.v1.Cursor
+	10, // 5: zankv.forward.v1.Question.places:type_name -> zankv.forward.v1.Place
+	12, // 6: zankv.forward.v1.Points.points:type_name -> zankv.forward.v1.Point
+	19, // 7: zankv.forward.v1.Request.lanes:type_name -> zankv.forward.v1.Lane
+	14, // 8: zankv.forward.v1.Request.cancels:type_name -> zankv.forward.v1.Cancel
+	16, // 9: zankv.forward.v1.Transaction.watched:type_name -> zankv.forward.v1.Watch
+	0,  // 10: zankv.forward.v1.Part.refusal:type_name -> zankv.forward.v1.Refusal
+	15, // 11: zankv.forward.v1.Lane.transactions:type_name -> zankv.forward.v1.Transaction
+	21, // 12: zankv.forward.v1.Response.answers:type_name -> zankv.forward.v1.Answer
+	0,  // 13: zankv.forward.v1.Answer.refusal:type_name -> zankv.forward.v1.Refusal
+	25, // 14: zankv.forward.v1.Answer.published:type_name -> zankv.forward.v1.Published
+	22, // 15: zankv.forward.v1.Answer.traces:type_name -> zankv.forward.v1.Trace
+	24, // 16: zankv.forward.v1.Trace.called:type_name -> zankv.forward.v1.Called
+	23, // 17: zankv.forward.v1.Trace.denied:type_name -> zankv.forward.v1.Denial
+	8,  // 18: zankv.forward.v1.Statuses.ReplicasEntry.value:type_name -> zankv.forward.v1.ReplicaStatus
+	13, // 19: zankv.forward.v1.Forward.Exchange:input_type -> zankv.forward.v1.Request
+	1,  // 20: zankv.forward.v1.Forward.Recall:input_type -> zankv.forward.v1.RecallRequest
+	17, // 21: zankv.forward.v1.Forward.Read:input_type -> zankv.forward.v1.ReadRequest
+	5,  // 22: zankv.forward.v1.Forward.Status:input_type -> zankv.forward.v1.StatusRequest
+	20, // 23: zankv.forward.v1.Forward.Exchange:output_type -> zankv.forward.v1.Response
+	3,  // 24: zankv.forward.v1.Forward.Recall:output_type -> zankv.forward.v1.Verdicts
+	18, // 25: zankv.forward.v1.Forward.Read:output_type -> zankv.forward.v1.Part
+	6,  // 26: zankv.forward.v1.Forward.Status:output_type -> zankv.forward.v1.Statuses
+	23, // [23:27] is the sub-list for method output_type
+	19, // [19:23] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_forward_proto_init() }

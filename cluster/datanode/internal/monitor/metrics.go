@@ -44,6 +44,7 @@ var (
 	partitionRole     = metric.Desc("partition_syncer_only", "1 if this replica knows that only the syncer may write to the partition", "partition")
 	partitionLogFirst = metric.Desc("partition_log_first_index", "Oldest entry left in the log", "partition")
 	partitionLogBytes = metric.Desc("partition_log_bytes", "Entries left in the log", "partition")
+	partitionReceipts = metric.Desc("partition_receipt_bytes_total", "Receipts logged as the leader", "partition")
 	engineDisk        = metric.Desc("engine_disk_bytes", "Table files of the partition's store", "partition")
 	engineMemtable    = metric.Desc("engine_memtable_bytes", "Memtables of the partition's store", "partition")
 	enginePending     = metric.Desc("engine_compaction_pending_bytes", "Bytes that compaction has yet to rewrite", "partition")
@@ -117,6 +118,7 @@ func collectPartition(r *partition.Replica, out metric.Scrape) {
 	}
 	out.Gauge(partitionLogFirst, float64(log.First), name)
 	out.Gauge(partitionLogBytes, float64(log.Bytes), name)
+	out.Counter(partitionReceipts, r.Figures().ReceiptBytes, name)
 	out.Gauge(engineDisk, float64(m.DiskBytes), name)
 	out.Gauge(engineMemtable, float64(m.MemtableBytes), name)
 	out.Gauge(enginePending, float64(m.PendingCompact), name)
