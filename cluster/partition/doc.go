@@ -23,7 +23,7 @@
 //  3. A write is answered only after its event is applied here. A command that changed nothing is
 //     answered as a linearizable read.
 //  4. Elsewhere means that the command didn't take effect and never will. If that can't be decided,
-//     the outcome is Unknown.
+//     or some of its pages may have taken effect, the outcome is Unknown.
 //  5. Every replica rejects an entry whose event was evaluated in another term than the entry's
 //     own.
 //  6. A replica evaluates commands and serves linearizable reads only as leader, after it has

@@ -39,7 +39,8 @@
 //  2. Commands of one connection to one partition are evaluated in the order in which they were
 //     sent, even if they are forwarded or sent again.
 //  3. A write is sent again only if it certainly wasn't run. If its answer was lost, the leader's
-//     log decides that (forward_recall.go). Where it can't, the client gets the UNKNOWN error.
+//     log decides that (forward_recall.go). Where it can't, the client gets the UNKNOWN error. The
+//     exceptions are large reads that only set expiries, and commands in pages that may begin again.
 //  4. If any part of a scattered command fails, the error is the command's reply.
 //  5. The parser gives the same result however the bytes were split into reads, and it agrees with
 //     Redis.
