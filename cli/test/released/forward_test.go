@@ -19,8 +19,12 @@ import (
 	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
-// receiptlessRelease is 1.4.0, the last whose leaders log no receipts.
-const receiptlessRelease = "80bfb793"
+const (
+	// receiptlessRelease is 1.4.0, the last whose leaders log no receipts.
+	receiptlessRelease = "80bfb793"
+	// messagelessRelease is 1.5.0, whose receipts lack the messages of scripts.
+	messagelessRelease = "a9453a7a"
+)
 
 // TestForwardingBetweenReleases upgrades the nodes of a cluster one by one. At each stage, each node leads in turn, and
 // all take writes. Then the leader freezes with a write on its way.
@@ -29,10 +33,16 @@ const receiptlessRelease = "80bfb793"
 func TestForwardingBetweenReleases(t *testing.T) {
 	testkit.NeedsProcess(t)
 	t.Parallel()
+	for _, release := range []string{receiptlessRelease, messagelessRelease} {
+		t.Run(release, func(t *testing.T) { forwardBetweenReleases(t, release) })
+	}
+}
+
+func forwardBetweenReleases(t *testing.T, release string) {
 	must(t, processes.SeeSources())
 	current, err := processes.Build(false)
 	must(t, err)
-	old, err := processes.BuildRelease(receiptlessRelease)
+	old, err := processes.BuildRelease(release)
 	must(t, err)
 	dir := t.TempDir()
 	link := func(node int) string { return filepath.Join(dir, fmt.Sprint("zankv", node)) }
@@ -53,7 +63,8 @@ func TestForwardingBetweenReleases(t *testing.T) {
 	}
 	count := int64(0)
 	increment := func(node int) error {
-		got, err := clients[node].Incr(t.Context(), "n").Result()
+		const script = "redis.call('PUBLISH', 'news', 'm') return redis.call('INCR', KEYS[1])"
+		got, err := clients[node].Eval(t.Context(), script, []string{"n"}).Int64()
 		if err == nil && got != count+1 {
 			t.Fatalf("INCR at node %d: got %d, want %d", node, got, count+1)
 		} else if err == nil {
@@ -70,12 +81,13 @@ func TestForwardingBetweenReleases(t *testing.T) {
 				must(t, increment(node))
 			}
 		}
-		// Node 0 is upgraded first, and node 2 last. Only the receipts of an upgraded leader decide a write.
+		// Node 0 is upgraded first, and node 2 last. A leader of 1.4.0 leaves a write undecided.
 		last := c.Nodes[2]
 		last.Signal(syscall.SIGSTOP)
 		err := increment(0)
 		last.Kill()
-		if unknown := err != nil && strings.HasPrefix(err.Error(), "UNKNOWN"); unknown != (n != last) || !unknown && err != nil {
+		unknown := err != nil && strings.HasPrefix(err.Error(), "UNKNOWN")
+		if unknown != (n != last && release == receiptlessRelease) || !unknown && err != nil {
 			t.Fatalf("with %d upgraded nodes: got %v", upgraded+1, err)
 		}
 		must(t, last.Start())
