@@ -112,3 +112,12 @@ func oneLine(s string) string {
 	}
 	return string(b)
 }
+
+// InternalError returns the error for a command that has panicked. partial says that it may have changed something.
+func InternalError(name string, partial bool) string {
+	effect := "nothing was changed"
+	if partial {
+		effect = "it may have taken effect in part"
+	}
+	return "ERR internal error in '" + name + "'; " + effect
+}

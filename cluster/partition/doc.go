@@ -41,6 +41,8 @@
 //     history of the others, and no keys. It never votes, and nobody can read a state from it.
 //  13. While Options.Fence holds or refuses, no client's write is evaluated into a new batch, and no blocked
 //     one is served (role_fence.go).
+//  14. A panic in a command costs its request: that gets an error as its answer, and its evaluation leaves nothing in
+//     the batch. A panic in apply or in raft ends the process.
 //
 // Changes from other clusters come in through cluster/partition/intake, which has invariants of its own.
 //

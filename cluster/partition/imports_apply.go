@@ -12,6 +12,7 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/engine/preload"
+	"github.com/zankv/zankv/cluster/monitoring/panics"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -160,6 +161,9 @@ func (e *importEvent) fill(in *ImportBatch) (ImportResult, error) {
 			break
 		}
 		if err := e.runUnit(u); err != nil {
+			if bug := e.eval.noteEvaluationPanic(err, false); bug != "" {
+				err = ImportRefusal(bug)
+			}
 			e.eval.rollback(e.b, before)
 			e.b.ev.Own, e.b.Bytes = e.b.ev.Own[:0], size // only a unit that is alone adds rows
 			if _, refused := err.(ImportRefusal); i == 0 || !refused {
@@ -189,10 +193,14 @@ func (u *ImportUnit) needsEvent() bool {
 	return spec != nil && spec.Scope != command.ScopeKeys
 }
 
-func (e *importEvent) runUnit(u *ImportUnit) error {
+func (e *importEvent) runUnit(u *ImportUnit) (err error) {
+	defer panics.Catch(&err)
 	e.eval.touches.begin(e.b) // for mergeSketch; the touches are dropped
 	defer e.eval.touches.end()
 	for _, args := range u.Commands {
+		if named := command.Lookup(args[0]); named != nil {
+			e.eval.tx.command = named.Name // for a panic in resolve
+		}
 		spec, problem := e.resolve(args, len(u.Commands) == 1)
 		if problem == "" {
 			if e.free != nil && !eachKeyOf(spec, args, e.free) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/monitoring/panics"
 )
 
 // reader holds the memory for the evaluation of a read. It is reused.
@@ -18,7 +19,8 @@ type reader struct {
 }
 
 // run evaluates the command, on a snapshot if asked.
-func (rd *reader) run(snapshot bool) error {
+func (rd *reader) run(snapshot bool) (err error) {
+	defer panics.Catch(&err)
 	if snapshot {
 		moment, still := rd.view.store.Moment()
 		rd.view.moment, rd.view.current = moment, still && rd.ctx.Spec.Scope == command.ScopeKeys
@@ -117,13 +119,17 @@ func (r *Replica) readLocked(req *command.Request) bool {
 	var found lookups
 	found.take(c)
 	r.figures.countLookups(found)
+	bug := notePanic(r.opts.Panics, err, req.Spec.Name, false)
+	if bug != "" {
+		*rd, err = reader{}, bug // the command may have left its scratch memory in any state
+	}
 	// a part is sent: the reply can't be completed or taken back
 	if err != nil && req.Reply.Spilled() {
 		req.Reply.Buf = req.Reply.Buf[:0]
 		req.Outcome = command.Unknown
 		return true
 	}
-	if errors.Is(err, command.ErrMemory) {
+	if bug != "" || errors.Is(err, command.ErrMemory) {
 		req.Reply.Rewind(n)
 		req.Reply.Error(err.Error())
 	} else if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/rdb"
 	"github.com/zankv/zankv/cluster/command/script"
+	"github.com/zankv/zankv/cluster/monitoring/panics"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -20,7 +21,8 @@ import (
 // would. Its methods may be called concurrently.
 type Empty struct {
 	Limits *command.Limits
-	Logger *slog.Logger // for redis.log; may be nil
+	Logger *slog.Logger     // for redis.log; may be nil
+	Panics *panics.Recorder // as in Options
 
 	mu struct {
 		sync.Mutex        // held while a function runs
@@ -57,7 +59,7 @@ func (eval *evaluator) untouched() bool {
 // request changes something, or needs stored code, Answer returns false and leaves it as it was. The database is
 // created then, so Answer has to finish every script that only reads.
 func (e *Empty) Answer(at EmptyPartition, req *command.Request, now int64) bool {
-	run := &emptyRun{Empty: e, at: at, req: req, now: now}
+	run := &emptyRun{Empty: e, at: at, req: req, now: now, command: req.Spec.Name}
 	run.tracer = tracer{of: req, used: new(traced)}
 	run.scriptLog = scriptLog{logger: e.Logger, partition: fmt.Sprintf("%s-%d", at.Namespace, at.Number)}
 	before := len(req.Reply.Buf)
@@ -67,6 +69,10 @@ func (e *Empty) Answer(at EmptyPartition, req *command.Request, now int64) bool 
 		req.Result = command.Result{}
 	} else {
 		run.writeLog()
+	}
+	if bug := notePanic(e.Panics, err, run.command, false); bug != "" {
+		req.Reply.Error(bug.Error())
+		return true
 	}
 	if errors.Is(err, command.ErrMemory) {
 		req.Reply.Error(err.Error())
@@ -80,14 +86,16 @@ type emptyRun struct {
 	*Empty
 	tracer
 	scriptLog
-	outbox outbox
-	at     EmptyPartition
-	req    *command.Request
-	now    int64
-	err    error // errNeedsPartition after the first mutation
+	outbox  outbox
+	at      EmptyPartition
+	req     *command.Request
+	now     int64
+	err     error  // errNeedsPartition after the first mutation
+	command string // the name of the command that has begun last
 }
 
-func (r *emptyRun) request() error {
+func (r *emptyRun) request() (err error) {
+	defer panics.Catch(&err)
 	req := r.req
 	switch {
 	case slices.ContainsFunc(req.Watched, func(w command.Watch) bool { return !watchedEmpty(w) }):
@@ -119,6 +127,7 @@ func (r *emptyRun) evaluate(spec *command.Spec, args [][]byte, reply *command.Re
 	if spec.Run == nil {
 		return errNeedsPartition
 	}
+	r.command = spec.Name
 	c := &command.Context{
 		Spec: spec, Args: args, Reply: reply, Now: r.now, Random: rand.Uint64(), View: r, Tx: r, Scripts: r,
 		Feed: r, Limits: r.Limits, Database: r.at.Database, Streams: true, JSON: true, FieldExpiry: true,

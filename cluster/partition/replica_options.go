@@ -9,6 +9,7 @@ import (
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/iobudget"
+	"github.com/zankv/zankv/cluster/monitoring/panics"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/partition/intake"
@@ -64,6 +65,8 @@ type Options struct {
 	OnLeadership func(multiraft.Leadership)
 	// Fatal is called when the replica can't continue, except for damage. It should end the process.
 	Fatal func(error)
+	// Panics records the panics of commands, which then get an error. With nil, such a panic ends the process.
+	Panics *panics.Recorder
 	// OnDamage is called when Damage or Retired changes (replica_damage.go). Replaceable reports whether another
 	// replica can take over. Neither may block. Without them, damage goes to Fatal.
 	OnDamage    func()

@@ -2,12 +2,14 @@ package partition
 
 import (
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/script"
+	"github.com/zankv/zankv/cluster/monitoring/panics"
 )
 
 // evaluator runs commands against applied state and the open batch, and adds their mutations to that
@@ -62,9 +64,13 @@ func newEvaluator(p *proposer) *evaluator {
 	eval.wholeTx.batchTx, eval.wholeTx.view = &eval.tx, &eval.whole
 	eval.random.Seed(rand.Uint64(), rand.Uint64())
 	eval.watched.generation = watchedPerPartition(int(p.opts.Cut.Partitions))
-	eval.configure(&eval.ctx)
-	eval.ctx.Scripts, eval.ctx.Feed = &eval.scripts, groupFeed{eval}
+	eval.resetContexts()
 	return eval
+}
+
+func (eval *evaluator) resetContexts() {
+	eval.ctx, eval.wholeTx.ctx = command.Context{Scripts: &eval.scripts, Feed: groupFeed{eval}}, command.Context{}
+	eval.configure(&eval.ctx)
 }
 
 // openBatch returns the batch into which commands are evaluated, and creates it if there is none.
@@ -90,17 +96,27 @@ func (eval *evaluator) closeOld() {
 	}
 }
 
-// evaluate runs the command of a request, or all commands of a transaction. After a miss, errForeignCursor or an
-// error that wraps command.ErrMemory, the batch is as it was before.
+// evaluate runs the command of a request, or all commands of a transaction. After a miss, errForeignCursor, an
+// internalError or an error that wraps command.ErrMemory, the batch is as it was before.
 func (eval *evaluator) evaluate(l *lane, req *command.Request, b *batch) (*command.Context, error) {
-	if req.Spec.Flags&command.OnFeed != 0 { // its changes can't be undone, and its reply has only ids
-		req.Reply.Account = nil
+	onFeed := req.Spec.Flags&command.OnFeed != 0
+	var moves map[string]consumerMove
+	if onFeed { // its reply has only ids, so only a panic reverts it
+		req.Reply.Account, moves = nil, maps.Clone(eval.flights.moves)
 	}
 	mutations, own, size, whole, flushed := len(b.ev.Mutations), len(b.ev.Own), b.Bytes, b.whole, b.flushed
 	resume, traced := l.resume, l.traced
 	eval.touches.begin(b)
-	c, err := eval.run(l, req, b)
+	c, err := &eval.ctx, eval.run(l, req, b)
 	eval.touches.end()
+	bug := eval.noteEvaluationPanic(err, resume != nil || spreads(req.Spec, eval.opts.SinglePartition))
+	if bug != "" {
+		err = bug
+		eval.rollback(b, mutations) // even without a mutation: the views may have stopped halfway through an update
+		if onFeed {
+			eval.flights.moves, eval.flights.groups = moves, nil
+		}
+	}
 	miss := eval.applier.store.Miss() // Emit can't return its own
 	l.awaitsEvents = errors.Is(err, errOldEvents)
 	if miss == nil && (l.awaitsEvents || errors.Is(err, errForeignCursor)) {
@@ -109,7 +125,7 @@ func (eval *evaluator) evaluate(l *lane, req *command.Request, b *batch) (*comma
 	if miss != nil {
 		err, l.resume, l.traced, req.Result = miss, resume, traced, command.Result{}
 	}
-	if miss != nil || errors.Is(err, command.ErrMemory) {
+	if miss != nil || bug != "" || errors.Is(err, command.ErrMemory) {
 		if c.Forget(); len(b.ev.Mutations) > mutations {
 			eval.rollback(b, mutations)
 		}
@@ -123,13 +139,14 @@ func (eval *evaluator) evaluate(l *lane, req *command.Request, b *batch) (*comma
 	return c, err
 }
 
-func (eval *evaluator) run(l *lane, req *command.Request, b *batch) (*command.Context, error) {
+func (eval *evaluator) run(l *lane, req *command.Request, b *batch) (err error) {
+	defer panics.Catch(&err)
 	eval.view.dirty, eval.whole.of, eval.whole.err = false, nil, nil
 	eval.lookups, eval.ctx.Hits, eval.ctx.Misses = lookups{}, 0, 0
 	eval.scripts.begin(l, req)
 	eval.tx.command, eval.tx.group = req.Spec.Name, eval.proposer.nextGroup
 	if isTransaction(req) {
-		return &eval.ctx, eval.runQueue(req, b)
+		return eval.runQueue(req, b)
 	}
 	b.whole = b.whole || req.Alone
 	c := eval.prepare(req.Spec, req.Args, &req.Reply, b)
@@ -138,14 +155,25 @@ func (eval *evaluator) run(l *lane, req *command.Request, b *batch) (*command.Co
 	c.Ahead = command.Ahead{May: !b.whole, Content: l.ahead}
 	l.resume, l.ahead = nil, nil
 	before := len(b.ev.Mutations)
-	err := c.Evaluate()
+	err = c.Evaluate()
 	eval.lookups.take(c)
 	c.Ahead.Content = nil // it may be large
 	if (req.Peek || c.Waited && c.Block.Wanted) && len(b.ev.Mutations) > before {
 		eval.rollback(b, before)
 	}
+	if err == nil {
+		assertErrorChangesNothing(req.Spec, &req.Reply, len(b.ev.Mutations)-before)
+	}
 	l.finishOverdue(req)
-	return c, err
+	return err
+}
+
+// assertErrorChangesNothing panics if a command has emitted mutations and replied an error. A client repeats a command
+// after an error. Only a script's earlier changes stay, as in Redis.
+func assertErrorChangesNothing(spec *command.Spec, reply *command.Reply, emitted int) {
+	if emitted > 0 && reply.IsError() && spec.Flags&command.Scripted == 0 {
+		panic("partition: " + spec.Name + " changed something and failed")
+	}
 }
 
 // prepare sets up the context of an evaluation. The context is reused, because commands keep memory

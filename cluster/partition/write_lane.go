@@ -35,6 +35,9 @@ type lane struct {
 	since time.Time
 	// ahead is what was read for the next request (write_read_ahead.go).
 	ahead *command.Elements
+	// aheadPanicked is the request for which that read has panicked, or nil.
+	aheadPanicked *command.Request
+
 	reads *laneReads // nil until rows are loaded for it (preload_lane.go)
 	task  *task      // set if the lane's only request isn't a client's command
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/monitoring/panics"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -22,7 +23,7 @@ func (ld *leader) readAhead(l *lane, req *command.Request) {
 		ld.proposer.closeBatch()
 		return
 	}
-	holder := ld.flights.holdKeys(req)
+	holder, name := ld.flights.holdKeys(req), req.Spec.Name
 	ld.tasks.Go(func() {
 		select {
 		case ld.reading <- struct{}{}:
@@ -30,10 +31,13 @@ func (ld *leader) readAhead(l *lane, req *command.Request) {
 			return
 		}
 		content, err := ld.applier.readCollection(read)
+		bug := notePanic(ld.opts.Panics, err, name, false)
 		ld.box.call(func() {
 			<-ld.reading
 			if err == nil {
 				l.ahead = content
+			} else if bug != "" {
+				l.aheadPanicked = req
 			} else if !errors.Is(err, ErrClosed) && !errors.Is(err, errReplaced) {
 				ld.opts.Fatal(err)
 			}
@@ -67,6 +71,7 @@ func (f *flights) holdKeys(req *command.Request) *batch {
 // readCollection calls read with applied state. It returns an error if the store is replaced or
 // closed before the end.
 func (a *applier) readCollection(read func(command.ElementReader) (*command.Elements, error)) (content *command.Elements, err error) {
+	defer panics.Catch(&err)
 	err = a.read(func(s *store.Store) error {
 		snap := s.Snapshot()
 		defer snap.Close()

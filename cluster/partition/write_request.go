@@ -53,6 +53,8 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 // refusesUnrun answers a request that must not be evaluated, and reports whether it is one.
 func (ld *leader) refusesUnrun(l *lane, req *command.Request, flags command.Flags) bool {
 	switch {
+	case l.aheadPanicked == req:
+		l.refuse(req, command.InternalError(req.Spec.Name, false))
 	case req.Abandoned() && l.mayDrop(req):
 		l.refuse(req, killedText)
 	case ld.refuseAll(&req.Reply):
@@ -102,9 +104,6 @@ func (ld *leader) setsAside(l *lane, e *evaluated) bool {
 		ld.refuseClient(l, req)
 	case e.err != nil:
 		ld.failed(l, req, b, e.before, e.err)
-	case e.emitted > 0 && req.Reply.IsError() && req.Spec.Flags&command.Scripted == 0:
-		// A client repeats a command after an error. Only a script's earlier changes stay, as in Redis.
-		panic("partition: " + req.Spec.Name + " changed something and failed")
 	case e.emitted > 0 && b.Bytes > ld.opts.MaxEventBytes:
 		ld.tooLarge(l, req, b, e.before)
 	case e.ctx.Ahead.Read != nil:
@@ -161,7 +160,7 @@ func (ld *leader) accept(l *lane, e *evaluated) {
 // failed answers a request whose evaluation has ended with an error.
 func (ld *leader) failed(l *lane, req *command.Request, b *batch, before int, err error) {
 	req.Reply.Rewind(0)
-	if errors.Is(err, command.ErrMemory) {
+	if _, bug := err.(internalError); bug || errors.Is(err, command.ErrMemory) {
 		l.refuse(req, err.Error())
 		return
 	}

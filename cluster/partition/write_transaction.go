@@ -68,9 +68,7 @@ func (eval *evaluator) runQueued(q *command.Queued, req *command.Request, b *bat
 	if err := eval.runPages(q.Spec, q.Args, part, b); err != nil {
 		return err
 	}
-	if len(b.ev.Mutations) > before && part.IsError() && q.Spec.Flags&command.Scripted == 0 {
-		panic("partition: " + q.Spec.Name + " changed something and failed")
-	}
+	assertErrorChangesNothing(q.Spec, part, len(b.ev.Mutations)-before)
 	req.Reply.Raw(part.Buf)
 	return req.Reply.Err()
 }

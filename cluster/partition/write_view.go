@@ -120,10 +120,10 @@ func (eval *evaluator) addMutation(b *batch, m *event.Mutation) (e *event.Mutati
 	e.Key, e.Value, e.Before.Value = arena.copy(m.Key), arena.copy(m.Value), arena.copy(m.Before.Value)
 	e.Elements = arena.copyElements(m.Elements)
 	last := eval.flights.keys[asString(e.Key)]
+	b.undo = append(b.undo, last) // before the read below: after its panic, rollback needs an entry for each mutation
 	if e.Before.Content = nil; last.batch != b && eval.logsOldValues() {
 		e.Before.Content = eval.oldValue(b, e)
 	}
-	b.undo = append(b.undo, last)
 	eval.flights.keys[asString(e.Key)] = flightKey{batch: b, mutation: n}
 	b.Bytes += mutationSize(e)
 	return e, n

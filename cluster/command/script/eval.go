@@ -95,7 +95,7 @@ func isReadOnly(c *command.Context) bool { return c.Spec.Flags&command.Write == 
 
 // Eval runs a script for EVAL or one of its variants, and appends its reply. A script's own error is
 // a reply. If Eval returns an error, it appended nothing, and the caller has to undo what the script
-// changed. Such an error is ErrClosed, wraps ErrLimit or comes from the Host.
+// changed. Such an error is ErrClosed, wraps ErrLimit, comes from the Host, or is the Host's *panics.Panic.
 func Eval(c *command.Context, s *Script, keys, args [][]byte, host Host) error {
 	declaresWrites := s.Declared && !s.NoWrites
 	if isReadOnly(c) && declaresWrites {

@@ -10,11 +10,11 @@ import (
 	"errors"
 	"fmt"
 	"runtime/cgo"
-	"runtime/debug"
 	"time"
 	"unsafe"
 
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/monitoring/panics"
 )
 
 // machine is the Go half of a Lua state. One goroutine uses it at a time. It has to be closed.
@@ -29,7 +29,7 @@ type machine struct {
 	text      []byte        // memory for args
 	functions functions     // what the library's code has registered
 	stopped   error         // why an answer ended the run
-	crash     any           // what an answer panicked with
+	crash     *panics.Panic // of an answer
 }
 
 // The jobs of a run; run.h describes them.
@@ -72,7 +72,7 @@ func Kill(tag uint64, lasted time.Duration) bool {
 const keptBytes = 64 << 10
 
 // run does a job, and appends its reply to c.Reply, if that is set. It appends nothing if it returns
-// a failure or an error. The error wraps ErrLimit or comes from the Host.
+// a failure or an error. The error wraps ErrLimit, comes from the Host, or is the Host's panic.
 func (m *machine) run(j job, id uint64, code string, c *Call) (*failure, error) {
 	if m.c == nil {
 		if m.c = C.zk_new(); m.c == nil {
@@ -105,7 +105,10 @@ func (m *machine) run(j job, id uint64, code string, c *Call) (*failure, error) 
 	switch {
 	case m.crash != nil:
 		r.worn = true
-		panic(m.crash)
+		if j == loadLibrary { // the caller would take an error for a mistake in the library
+			panic(m.crash)
+		}
+		return nil, m.crash
 	case m.stopped != nil:
 		return nil, m.stopped
 	case outcome == C.ZK_TIME:
@@ -188,9 +191,9 @@ func zkAsk(owner C.uintptr_t, question C.uint, values *C.struct_zk_value, count 
 	room *C.char, roomSize C.size_t) (size C.ptrdiff_t) {
 	m := cgo.Handle(owner).Value().(*machine)
 	defer func() {
-		// A panic must not unwind C's frames, which the watchdog still knows. run repeats it.
+		// A panic must not unwind C's frames, which the watchdog still knows. run passes it on.
 		if p := recover(); p != nil {
-			m.crash, m.stopped, size = fmt.Sprintf("%v\n%s", p, debug.Stack()), errCrash, -1
+			m.crash, m.stopped, size = panics.Capture(p), errCrash, -1
 		}
 	}()
 	m.values = m.values[:0]

@@ -13,6 +13,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cluster/command"
+	"github.com/zankv/zankv/cluster/monitoring/panics"
 )
 
 // host answers every command with its first argument. An argument "fail" is the host's own error.
@@ -259,13 +260,10 @@ func (*brokenHost) Run(*command.Spec, [][]byte, *command.Reply) error { panic("a
 
 // A panic of the host isn't hidden by a script that catches errors.
 func TestHostPanics(t *testing.T) {
-	defer func() {
-		if p := fmt.Sprint(recover()); !strings.HasPrefix(p, "a bug\n") {
-			t.Errorf("panic: %.80s", p)
-		}
-	}()
-	_, _ = run(t, "pcall(redis.call, 'get', 'x') return 1", func(c *Call) { c.Host = &brokenHost{} })
-	t.Error("it returned")
+	_, err := run(t, "pcall(redis.call, 'get', 'x') return 1", func(c *Call) { c.Host = &brokenHost{} })
+	if p, ok := err.(*panics.Panic); !ok || !strings.HasPrefix(p.Error(), "a bug\n") {
+		t.Errorf("got %.80v, want the panic", err)
+	}
 }
 
 func TestExtremes(t *testing.T) {
