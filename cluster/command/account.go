@@ -40,8 +40,9 @@ type Account struct {
 	// Most bounds the account.
 	Most int64
 
-	mu   sync.Mutex // held to change used
-	used atomic.Int64
+	mu     sync.Mutex // held to change used and closed
+	used   atomic.Int64
+	closed bool
 }
 
 // Used returns the bytes that the account pays for.
@@ -54,6 +55,14 @@ func (a *Account) Clear() {
 	}
 }
 
+// Close is Clear for an owner that leaves while its requests may still run. They get no more of the budget.
+func (a *Account) Close() {
+	a.mu.Lock()
+	a.closed = true
+	a.mu.Unlock()
+	a.Clear()
+}
+
 func (a *Account) take(n int64) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -61,7 +70,7 @@ func (a *Account) take(n int64) error {
 	if used+n > max(a.Most, freeBytes) {
 		return errMost(max(a.Most, freeBytes))
 	}
-	if more := charged(used+n) - charged(used); more > 0 && !a.Reserve(more) {
+	if more := charged(used+n) - charged(used); more > 0 && (a.closed || !a.Reserve(more)) {
 		return errBudget
 	}
 	a.used.Store(used + n)

@@ -77,6 +77,7 @@ func (c *conn) run() {
 // serve reads, runs and answers commands until the client is idle, disconnects or breaks the protocol, or the
 // server closes.
 func (c *conn) serve() (idle bool) {
+	defer closeAfterPanic(c)
 	for !c.killed.Load() && !c.dismissed.Load() && (!c.srv.stopping.Load() || c.mayFinish()) {
 		switch received := c.read(); {
 		case received && !c.answer():
@@ -153,7 +154,9 @@ func (c *conn) parse() (more bool, err error) {
 			return false, err
 		}
 		if len(args) > 0 {
+			c.round.progress.beginCommand(args, &c.replies)
 			c.command(args)
+			c.round.progress.args = nil
 		}
 	}
 	return false, nil

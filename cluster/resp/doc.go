@@ -64,6 +64,7 @@
 //  14. No command runs, nor is called by a script, that the client's user has no right to (rights.go).
 //  15. A client that has logged in can send while it takes no replies, until the budget ends its connection.
 //  16. An idle connection holds the same few KiB whatever it sent or read before.
+//  17. A panic on a connection's goroutine ends that connection only. Its error is never another command's reply.
 //
 // # Concurrency
 //

@@ -318,7 +318,12 @@ func (v *servedStream) run(sender uint64, l *forwardpb.Lane) {
 		})
 		return
 	}
-	reqs := v.srv.decode(l)
+	var reqs []*command.Request
+	if !decodes(v.srv.opt.Panics, func() { reqs = v.srv.decode(l) }) {
+		reqs = undecoded(l)
+		v.answer(answerOf(l.Id, exec, reqs, make([]bool, len(reqs))))
+		return
+	}
 	if len(reqs) == 0 {
 		v.answer(&forwardpb.Answer{Id: l.Id, Refusal: forwardpb.Refusal_REFUSAL_MALFORMED})
 		return

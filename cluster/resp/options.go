@@ -16,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cluster/auth/password"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/memory"
+	"github.com/zankv/zankv/cluster/monitoring/panics"
 )
 
 // PortKind is the kind of a listener.
@@ -62,6 +63,8 @@ type Options struct {
 	// Version is ZanKV's own version, reported by INFO.
 	Version string
 	Logger  *slog.Logger
+	// Panics records the panics of the front end, which then cost one connection. With nil, they end the process.
+	Panics *panics.Recorder
 	// DiskHangs reports whether the node's disk has hung for a while (never). It must not block.
 	DiskHangs func() bool
 

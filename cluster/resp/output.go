@@ -22,6 +22,7 @@ type output struct {
 	in      *input
 	meter   *meter
 	buf     []byte       // replies that are ready but not written
+	written int64        // bytes that were passed to write
 	broken  error        // the write error that ended the connection
 	writing atomic.Int64 // tick at which the current write began; 0 if there is none
 	// reading counts the reads that wait for the client to take a part. Each keeps its replica from closing.
@@ -41,6 +42,9 @@ func (o *output) init(s *Server, nc net.Conn, in *input, m *meter) {
 	s.openAccount(&o.account)
 }
 
+// offset returns the number of bytes that the client has got, or gets with the next flush.
+func (o *output) offset() int64 { return o.written + int64(len(o.buf)) }
+
 // flush writes the ready replies.
 func (o *output) flush() {
 	o.write(o.buf)
@@ -50,6 +54,7 @@ func (o *output) flush() {
 // write writes b after a flush, in chunks, so that the server can see whether the client takes
 // any.
 func (o *output) write(b []byte) {
+	o.written += int64(len(b))
 	if unpaid := o.unpaid(int64(len(b))); unpaid > 0 { // a slow client may keep it in memory for long
 		if !o.srv.budget.reserve(unpaid) {
 			o.drop(errBuffersAreFull)

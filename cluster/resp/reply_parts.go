@@ -236,11 +236,14 @@ func (f *forwardService) Read(req *forwardpb.ReadRequest, stream grpc.ServerStre
 	if exec == nil {
 		return refuse(refusal)
 	}
-	spec, args, problem, ok := f.srv.newDecoder(req.Command).next()
-	if !ok || spec.Flags&command.Write != 0 || spec.Run == nil {
+	r := command.Request{ReadStale: req.Flags&flagStale != 0}
+	var problem string
+	var ok bool
+	if !decodes(f.srv.opt.Panics, func() { r.Spec, r.Args, problem, ok = f.srv.newDecoder(req.Command).next() }) {
+		problem = command.InternalError(forwardedCommand, false)
+	} else if !ok || r.Spec.Flags&command.Write != 0 || r.Spec.Run == nil {
 		return refuse(forwardpb.Refusal_REFUSAL_MALFORMED)
 	}
-	r := command.Request{Spec: spec, Args: args, ReadStale: req.Flags&flagStale != 0}
 	r.Reply.RESP3 = req.Flags&flagRESP3 != 0
 	if problem != "" {
 		r.Reply.Error(problem)

@@ -23,6 +23,7 @@ type round struct {
 	wrote    *Namespace // namespace of the connection's last write
 	partOf   []int32    // see partIndex
 	scripts  roundScripts
+	progress progress
 	// putPushes adds pushes to the output. It is nil if the client gets none.
 	putPushes func()
 }
@@ -51,6 +52,7 @@ func (rd *round) send(k *call) {
 
 // finish runs the waiting calls and appends all replies to out.
 func (rd *round) finish() {
+	rd.progress.finishing, rd.progress.answerFrom = true, rd.out.offset()
 	rd.lanes.run()
 	if rd.out.putFirst != nil {
 		rd.out.putFirst()
@@ -71,6 +73,7 @@ func (rd *round) finish() {
 	}
 	biggest := 0
 	for i, k := range rd.replies.queue {
+		rd.progress.answering, rd.progress.answerFrom = k, rd.out.offset()
 		rd.publish(k)
 		rd.answer(k, rd.replies.queue[i+1:])
 		if len(k.Published) > 0 && rd.putPushes != nil { // the client may have subscribed to its own messages
@@ -99,6 +102,7 @@ func (rd *round) answer(k *call, later []*call) {
 
 // end makes room for the next round. biggest is the length of the biggest reply of this one.
 func (rd *round) end(biggest int) {
+	rd.progress.endRound(rd.replies)
 	rd.limitDeferred(biggest)
 	rd.replies.reset()
 	rd.lanes.reset()
