@@ -58,6 +58,9 @@ type Options struct {
 	OpenEngine func(dir string) (engine.Engine, error)
 	EngineName string
 	Logger     *slog.Logger
+	// FatalPanics lets a panic in a client's command end the process, so that a test can't overlook it. Otherwise
+	// that command gets an error.
+	FatalPanics bool
 	// LogLevel is the variable that Logger takes its level from. With nil the HTTP API can't change it.
 	LogLevel *slog.LevelVar
 

@@ -436,6 +436,14 @@ groups:
           summary: "Node {{ $labels.node }} refuses clients for lack of memory"
           action: "Raise memory_bytes, or send smaller pipelines. The node's log names the closed connections, and tot-mem in CLIENT LIST shows the large ones."
 
+      - alert: ZanKVCommandPanic
+        expr: max by (node) (zankv_health_finding{code="command-panic"}) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.node }} has recovered from a bug in a command"
+          action: "GET /health names the command. Report the bug with the stack that follows 'recovered from a panic' in the node's log. The node needs no restart."
+
       - alert: ZanKVManyClients
         expr: max by (node, partition) (zankv_health_finding{code="many-clients"}) > 0
         for: 1m

@@ -60,6 +60,7 @@ func conditions(p *Picture) (all []Finding) {
 	all = append(all, logDamage(p)...)
 	all = append(all, clientMemory(p)...)
 	all = append(all, clients(p)...)
+	all = append(all, commandPanics(p)...)
 	all = append(all, diskReads(p)...)
 	all = append(all, certificates(p.Certificate, p.Lifetimes, p.Now, p.Node, p.node(p.Node))...)
 	all = append(all, unresolved(p.Unresolved, p.Node, p.node(p.Node))...)

@@ -58,6 +58,8 @@ type Picture struct {
 	Saturation   Saturation
 	// ClientsRefused is when a client last lacked memory.
 	ClientsRefused time.Time
+	// Panics has the commands that have ever panicked here.
+	Panics []Panic
 	// Tenants share the node's MaxClients connections.
 	Tenants    []Tenant
 	MaxClients int

@@ -18,6 +18,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/wallclock"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/admin"
+	"github.com/zankv/zankv/cluster/monitoring/panics"
 	"github.com/zankv/zankv/cluster/partition"
 )
 
@@ -37,6 +38,7 @@ type Catalog struct {
 	SyncerOnly bool // the role of partitions that were never switched
 	// Logger and ScriptHost serve the scripts in a namespace's unused databases.
 	Logger     *slog.Logger
+	Panics     *panics.Recorder // may be nil
 	ScriptHost func(namespace string) partition.ScriptHost
 	// Creating admits one creation at a time. Unlike a mutex, it lets a caller give up at its deadline.
 	Creating *semaphore.Weighted

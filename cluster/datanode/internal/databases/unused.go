@@ -28,7 +28,7 @@ type unused struct {
 // NewUnused returns a resp.Unused with no memory of earlier questions.
 func (d *Catalog) NewUnused() resp.Unused {
 	u := &unused{catalog: d}
-	u.empty.Limits, u.empty.Logger = d.Limits, d.Logger
+	u.empty.Limits, u.empty.Logger, u.empty.Panics = d.Limits, d.Logger, d.Panics
 	return u
 }
 

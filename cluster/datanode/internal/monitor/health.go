@@ -23,6 +23,7 @@ import (
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/meta/placement"
 	"github.com/zankv/zankv/cluster/monitoring/health"
+	"github.com/zankv/zankv/cluster/monitoring/panics"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/nodeapi"
 	"github.com/zankv/zankv/cluster/resp"
@@ -64,6 +65,7 @@ type HealthOptions struct {
 	Clocks  *Clocks
 	Fitness *fitness.Meter
 	Feeds   *feedcache.Cache // may be nil
+	Panics  *panics.Recorder // may be nil
 
 	EngineReads func() engine.ReadStats
 	Disk        *iobudget.Budget
@@ -243,6 +245,9 @@ func (m *Health) Look(ctx context.Context) *health.Picture {
 	p.LogDamaged, p.LogDamagedAt = log.DamagedFile, log.DamagedAt
 	p.ClientsRefused = m.o.Front.LackedMemory()
 	lookAtTenants(m.o.Front, p)
+	for _, c := range m.o.Panics.Counts() {
+		p.Panics = append(p.Panics, health.Panic{Command: c.Command, At: c.Last})
+	}
 	reads := m.o.EngineReads()
 	p.ReadsWaiting, p.ReadLatency = reads.Waiting, reads.Latency
 	s := m.o.Disk.Strain()

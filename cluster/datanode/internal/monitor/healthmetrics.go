@@ -20,6 +20,7 @@ var (
 	followerSilent  = metric.Desc("follower_silent_seconds", "Time since a replica answered its leader", "partition", "node")
 	clusterNodeUp   = metric.Desc("cluster_node_up", "1 if a node that holds replicas is registered in etcd", "node", "address")
 	clusterUnserved = metric.Desc("cluster_partitions_without_node", "Partitions without a replica on a live node")
+	commandPanics   = metric.Desc("command_panics_total", "Bugs in commands that the node has recovered from")
 	diskFree        = metric.Desc("disk_free_bytes", "Free space on the disk of the data directory")
 	diskSize        = metric.Desc("disk_size_bytes", "Size of the disk of the data directory")
 	logDiskFree     = metric.Desc("wal_disk_free_bytes", "Free space on the disk of the WAL")
@@ -56,6 +57,11 @@ func (m *Health) collectHealth(out metric.Scrape) {
 		out.Gauge(clusterNodeUp, metric.Bool(n.Up), nodeLabel(n.ID), n.Address)
 	}
 	out.Gauge(clusterUnserved, float64(len(p.Unserved)))
+	var panics uint64 // no label: a series that begins at 1 shows no increase
+	for _, c := range m.o.Panics.Counts() {
+		panics += c.Panics
+	}
+	out.Counter(commandPanics, panics)
 	m.collectDisk(out)
 	importHealth(p, out)
 	clockHealth(&p.Clock, out)
