@@ -11,11 +11,13 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cluster/monitoring/panics"
 )
 
 // Process is a command that can be restarted after it has ended.
@@ -68,9 +70,22 @@ func (p *Process) Start() error {
 	p.cmd, p.done = cmd, done
 	go func() {
 		p.err = cmd.Wait()
+		p.failOnRecoveredPanic()
 		close(done)
 	}()
 	return nil
+}
+
+// failOnRecoveredPanic ends a test whose process has recovered from a command's panic. The client's error may be one
+// that the test tolerates, and no test may pass over such a bug.
+func (p *Process) failOnRecoveredPanic() {
+	if !testing.Testing() {
+		return
+	}
+	out, _ := p.Output() // the test may have removed the log
+	if i := strings.Index(out, panics.Message); i >= 0 {
+		panic(fmt.Sprintf("processes: %s: %s", p.Name, out[i:min(len(out), i+2*logTail)]))
+	}
 }
 
 // StartUntil starts the process, and returns when its output contains text. On an error it leaves no
