@@ -74,8 +74,7 @@ func copyAtRest(t *testing.T, to, running string) {
 func TestInspect(t *testing.T) {
 	data := t.TempDir()
 	c, err := local.Start(t.Context(), local.Options{
-		FatalPanics: true,
-		ClusterID:   "test", DataDir: data, Nodes: 1, Partitions: 1, Replicas: 1, FreePorts: true, NamespacePort: 1,
+		ClusterID: "test", DataDir: data, Nodes: 1, Partitions: 1, Replicas: 1, FreePorts: true, NamespacePort: 1,
 		Logger: slog.New(slog.DiscardHandler), BlockCacheBytes: 8 << 20, MemtableTotalBytes: 16 << 20,
 	})
 	if err != nil {

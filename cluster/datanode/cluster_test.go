@@ -137,7 +137,7 @@ func (c *testCluster) start(dir string, off bool) *testNode {
 		Logger: slog.New(slog.DiscardHandler), Dial: c.dial, Tick: tick, ElectionTicks: c.electionTicks,
 		Memory:       memory.Parts{RowCache: 1 << 20, Changefeeds: 8 << 20},
 		LogDiskBytes: 1 << 30, LogSegmentBytes: segmentBytes,
-		DiskSpace: testkit.EmptyDisk, FatalPanics: true,
+		DiskSpace: testkit.EmptyDisk,
 		Changefeeds: Changefeeds{
 			Registry: c.store.Changefeeds(), Off: off, Sinks: known.Open, Checks: known.Check, OpenArchive: known.OpenArchive,
 			CloseSinks: known.Close,

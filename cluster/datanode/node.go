@@ -28,7 +28,6 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/primary"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
-	"github.com/zankv/zankv/cluster/monitoring/panics"
 	"github.com/zankv/zankv/cluster/multiraft"
 	"github.com/zankv/zankv/cluster/multiraft/transport"
 	"github.com/zankv/zankv/cluster/partition"
@@ -44,7 +43,6 @@ type Node struct {
 	self      meta.Node // as it registers
 	lock      *os.File
 	audit     *audit.Log
-	panics    *panics.Recorder // nil with FatalPanics
 	gate      *secure.Gate
 	peers     *http.Client // for the other nodes' HTTP APIs
 	log       *wal.Log

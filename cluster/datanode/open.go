@@ -143,9 +143,7 @@ func (n *Node) openRaft() (err error) {
 // openStreams makes the parts through which changes leave the node, and those of other clusters arrive.
 func (n *Node) openStreams() (err error) {
 	o := &n.opts
-	if !o.FatalPanics {
-		n.panics = panics.NewRecorder(o.Logger)
-	}
+	o.Panics = cmp.Or(o.Panics, panics.Default(o.Logger))
 	n.feeds, err = feeds.New(feeds.Options{
 		ClusterID: o.ClusterID, DataDir: o.DataDir, Address: o.grpcAddress(), LogOnly: o.SyncRole != nil,
 		Meta: n.known, Table: n.table, Space: n.space, Latency: n.latency, Guard: o.Guard, Dial: o.dialOptions(),
@@ -163,7 +161,7 @@ func (n *Node) openStreams() (err error) {
 	n.databases = &databases.Catalog{
 		ID: n.id, ClusterID: o.ClusterID, Meta: n.known, Table: n.table, Peers: n.peers, Clock: n.clocks.Wall,
 		Limits: &o.Limits, Roles: n.roles, SyncerOnly: o.SyncerOnly,
-		Logger: o.Logger, Panics: n.panics, ScriptHost: replicaHost{n}.scriptHost, Creating: semaphore.NewWeighted(1),
+		Logger: o.Logger, Panics: o.Panics, ScriptHost: replicaHost{n}.scriptHost, Creating: semaphore.NewWeighted(1),
 	}
 	n.clusters = georep.NewClusters(georep.Options{
 		ID: n.id, ClusterID: o.ClusterID, Address: o.grpcAddress(), Meta: n.known, Table: n.table, Raft: n.raft,
@@ -199,7 +197,7 @@ func (n *Node) openFrontEnd() (err error) {
 		ID: n.id, Meta: n.known, Table: n.table, Latency: n.latency, Transport: n.transport, Stats: &n.stats,
 	}
 	n.front, err = resp.New(resp.Options{
-		NodeID: uint64(n.id), Version: o.Version, Logger: o.Logger, Panics: n.panics, DialOptions: o.dialOptions(),
+		NodeID: uint64(n.id), Version: o.Version, Logger: o.Logger, Panics: o.Panics, DialOptions: o.dialOptions(),
 		ClusterID: o.ClusterID, CutOffAfter: 4 * max(time.Second, n.raft.ElectionTimeout()),
 		MaxClients: min(cmp.Or(o.MaxClients, may.redis), may.redis), MostClients: may.redis,
 		IdleTimeout: o.IdleTimeout, Slow: o.SlowCommands, Limits: o.Limits, MaxScanJobs: o.MaxScanJobs,
@@ -261,7 +259,7 @@ func (n *Node) wireMonitor(started time.Time) {
 	n.health = monitor.NewHealth(monitor.HealthOptions{
 		Self: n.self, Meta: n.known, Table: n.table, Log: n.log, Raft: n.raft, Space: n.space, Latency: n.latency,
 		Front: n.front, Gate: n.gate, Keeper: n.keeper, Scrubs: n.admin.Scrubs, Clocks: n.clocks, Feeds: n.knownFeeds,
-		EngineReads: o.engineReads, Disk: o.Disk, Auth: n.auth, Fitness: n.fitness, Panics: n.panics,
+		EngineReads: o.engineReads, Disk: o.Disk, Auth: n.auth, Fitness: n.fitness, Panics: o.Panics,
 	})
 	n.stats = monitor.Stats{
 		Self: n.self, ClusterID: o.ClusterID, Started: started, Now: o.clock(), Meta: n.known, Table: n.table,

@@ -23,6 +23,7 @@ import (
 	"github.com/zankv/zankv/cluster/engine/iobudget"
 	"github.com/zankv/zankv/cluster/memory"
 	"github.com/zankv/zankv/cluster/meta"
+	"github.com/zankv/zankv/cluster/monitoring/panics"
 	"github.com/zankv/zankv/cluster/partition"
 	"github.com/zankv/zankv/cluster/resp"
 	"github.com/zankv/zankv/wal"
@@ -58,9 +59,8 @@ type Options struct {
 	OpenEngine func(dir string) (engine.Engine, error)
 	EngineName string
 	Logger     *slog.Logger
-	// FatalPanics lets a panic in a client's command end the process, so that a test can't overlook it. Otherwise
-	// that command gets an error.
-	FatalPanics bool
+	// Panics records the panics of clients' commands. Nil means panics.Default(Logger).
+	Panics *panics.Recorder
 	// LogLevel is the variable that Logger takes its level from. With nil the HTTP API can't change it.
 	LogLevel *slog.LevelVar
 

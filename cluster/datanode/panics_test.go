@@ -75,7 +75,8 @@ func withRecovery(t *testing.T, test func(t *testing.T, c *testCluster, log *sha
 	testkit.Bubble(t, func(t *testing.T) {
 		log := new(sharedLog)
 		c := startTuned(t, 3, 1, 3, 0, func(o *Options) {
-			o.FatalPanics, o.Logger = false, slog.New(slog.NewTextHandler(log, nil))
+			o.Logger = slog.New(slog.NewTextHandler(log, nil))
+			o.Panics = panics.NewRecorder(o.Logger)
 		})
 		leader, _ := c.leads(0)
 		term := leader.replica("default", 0).Progress().Term

@@ -26,7 +26,7 @@ func (h replicaHost) ReplicaOptions(m *meta.Namespace, number int) partition.Opt
 	n, o, id := h.n, &h.n.opts, meta.PartitionID{Namespace: m.Name, Number: number}
 	front := &frontend.Observer{Server: n.front, ID: id}
 	return partition.Options{
-		Cluster: o.ClusterID, Database: m.Database, Logger: o.Logger, Panics: n.panics, Wall: n.clocks.Wall,
+		Cluster: o.ClusterID, Database: m.Database, Logger: o.Logger, Panics: o.Panics, Wall: n.clocks.Wall,
 		Cut:             store.Partitioning{Hash: m.PartitionHash, Partitions: uint32(m.Partitions)},
 		SinglePartition: m.Partitions == 1, HashTags: m.PartitionHash == meta.HashCRC16,
 		Settings: h.Settings(m), SyncerOnly: o.SyncerOnly, StartClosed: o.StartClosed,

@@ -86,7 +86,6 @@ type Options struct {
 	ReplayMemoryBytes                   int64                 // per node; 0: a share of MemoryBytes
 	ClockOffset                         time.Duration         // for tests: see datanode.Options
 	SyncerOnly, StartClosed             bool                  // see datanode.Options
-	FatalPanics                         bool                  // see datanode.Options
 	LogLevel                            *slog.LevelVar        // see datanode.Options
 
 	// Host is the address on which the nodes and the placement driver listen; "" means 127.0.0.1. etcd
@@ -311,8 +310,7 @@ func (c *Cluster) startNode(ctx, running context.Context, i int) error {
 	node, err = datanode.Open(ctx, datanode.Options{
 		ClusterID: c.opts.ClusterID, DataDir: c.nodeDir(i), Advertise: c.advertised,
 		Version: c.opts.Version, Listeners: listeners, Meta: store, Logger: c.opts.Logger,
-		FatalPanics: c.opts.FatalPanics,
-		Etcd:        []string{c.etcd.Endpoint()}, Drivers: store.Drivers(),
+		Etcd: []string{c.etcd.Endpoint()}, Drivers: store.Drivers(),
 		OpenEngine: c.openEngine, EngineName: rocks.Library(),
 		Memory: c.shared.Parts, Guard: c.shared.Guard, Gauge: c.shared.Gauge, EngineMemory: c.shared.Rocks.Use,
 		EngineReads: c.shared.Rocks.ReadStats, Disk: c.shared.Disk,

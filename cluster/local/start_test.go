@@ -14,8 +14,7 @@ import (
 // the first. For each partition, one of the nodes has no replica.
 func TestLeadersServeAfterStart(t *testing.T) {
 	o := local.Options{
-		FatalPanics: true,
-		ClusterID:   "dc-a", DataDir: t.TempDir(), Nodes: 3, Replicas: 2, Partitions: 3, FreePorts: true,
+		ClusterID: "dc-a", DataDir: t.TempDir(), Nodes: 3, Replicas: 2, Partitions: 3, FreePorts: true,
 		Logger: slog.New(slog.DiscardHandler),
 	}
 	for _, start := range []string{"first", "second"} {

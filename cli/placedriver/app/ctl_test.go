@@ -35,8 +35,7 @@ func startLocalWithout(t *testing.T, nodes int) *local.Cluster { return startWit
 func startWith(t *testing.T, nodes, driverPort int) *local.Cluster {
 	t.Helper()
 	c, err := local.Start(t.Context(), local.Options{
-		FatalPanics: true,
-		ClusterID:   "test", DataDir: t.TempDir(), Nodes: nodes, Partitions: 2, Replicas: min(nodes, 3), FreePorts: true, DriverPort: driverPort, NamespacePort: 1,
+		ClusterID: "test", DataDir: t.TempDir(), Nodes: nodes, Partitions: 2, Replicas: min(nodes, 3), FreePorts: true, DriverPort: driverPort, NamespacePort: 1,
 		Logger: slog.New(slog.DiscardHandler), BlockCacheBytes: 8 << 20, MemtableTotalBytes: 16 << 20,
 	})
 	if err != nil {

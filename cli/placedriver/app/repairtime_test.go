@@ -17,8 +17,7 @@ func TestRepairTime(t *testing.T) {
 	dir := t.TempDir()
 	with := func(offset time.Duration, use func(client func(database int) *redis.Client)) {
 		c, err := local.Start(t.Context(), local.Options{
-			FatalPanics: true,
-			ClusterID:   "test", DataDir: dir, Nodes: 1, Partitions: 1, Replicas: 1, FreePorts: true, DriverPort: 1,
+			ClusterID: "test", DataDir: dir, Nodes: 1, Partitions: 1, Replicas: 1, FreePorts: true, DriverPort: 1,
 			NamespacePort: 1, Logger: slog.New(slog.DiscardHandler), BlockCacheBytes: 8 << 20,
 			MemtableTotalBytes: 16 << 20, ClockOffset: offset,
 		})

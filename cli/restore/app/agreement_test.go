@@ -48,8 +48,7 @@ func startArchivedCluster(t *testing.T, root string) *archivedCluster {
 	port, err := freeport.Range(1)
 	c.must(err)
 	c.cluster, err = local.Start(t.Context(), local.Options{
-		FatalPanics: true,
-		ClusterID:   "dc-a", DataDir: t.TempDir(), Nodes: 1, Partitions: 1, Replicas: 1, FreePorts: true,
+		ClusterID: "dc-a", DataDir: t.TempDir(), Nodes: 1, Partitions: 1, Replicas: 1, FreePorts: true,
 		Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true, DriverPort: port,
 	})
 	c.must(err)

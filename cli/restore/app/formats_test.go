@@ -43,8 +43,7 @@ func TestUnfitTarget(t *testing.T) {
 		}
 	}
 	c, err := local.Start(ctx, local.Options{
-		FatalPanics: true,
-		ClusterID:   "dc-a", DataDir: t.TempDir(), Nodes: 1, Partitions: 1, Replicas: 1, FreePorts: true,
+		ClusterID: "dc-a", DataDir: t.TempDir(), Nodes: 1, Partitions: 1, Replicas: 1, FreePorts: true,
 		Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true,
 	})
 	must(nil, err)

@@ -39,8 +39,7 @@ func must(t *testing.T, err error) {
 func start(t *testing.T, tls bool) *local.Cluster {
 	testkit.NeedsProcess(t)
 	c, err := local.Start(t.Context(), local.Options{
-		FatalPanics: true,
-		ClusterID:   "dc-a", DataDir: t.TempDir(), Nodes: 1, Partitions: 2, Replicas: 1, DriverPort: 1, FreePorts: true,
+		ClusterID: "dc-a", DataDir: t.TempDir(), Nodes: 1, Partitions: 2, Replicas: 1, DriverPort: 1, FreePorts: true,
 		Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true, TLS: tls, Doctor: doctor.ForConsole{},
 	})
 	must(t, err)

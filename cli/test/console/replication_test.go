@@ -250,8 +250,7 @@ func TestOverviewNamesWhatItLeavesOut(t *testing.T) {
 	testkit.NeedsProcess(t)
 	for _, checked := range []bool{false, true} {
 		o := local.Options{
-			FatalPanics: true,
-			ClusterID:   "dc-a", DataDir: t.TempDir(), Nodes: 1, Partitions: 1, Replicas: 1, DriverPort: 1, FreePorts: true,
+			ClusterID: "dc-a", DataDir: t.TempDir(), Nodes: 1, Partitions: 1, Replicas: 1, DriverPort: 1, FreePorts: true,
 			Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true,
 		}
 		if checked {

@@ -27,8 +27,7 @@ func TestRebuiltSource(t *testing.T) {
 	}
 	start := func() (*local.Cluster, *redis.Client) {
 		c, err := local.Start(t.Context(), local.Options{
-			FatalPanics: true,
-			ClusterID:   "dc-a", DataDir: t.TempDir(), Nodes: 1, Partitions: 2, Replicas: 1, EtcdPort: base, RedisPort: base + 2, HTTPPort: base + 3, GRPCPort: base + 4, RaftPort: base + 5,
+			ClusterID: "dc-a", DataDir: t.TempDir(), Nodes: 1, Partitions: 2, Replicas: 1, EtcdPort: base, RedisPort: base + 2, HTTPPort: base + 3, GRPCPort: base + 4, RaftPort: base + 5,
 			Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true,
 		})
 		if err != nil {

@@ -115,8 +115,7 @@ func inspect(t *testing.T, dir string, want int) {
 func withCluster(t *testing.T, dir, cluster string, use func(local.Addresses)) {
 	t.Helper()
 	c, err := local.Start(t.Context(), local.Options{
-		FatalPanics: true,
-		ClusterID:   cluster, DataDir: dir, Nodes: 1, Replicas: 1, Partitions: 1, FreePorts: true, Logger: slog.New(slog.DiscardHandler),
+		ClusterID: cluster, DataDir: dir, Nodes: 1, Replicas: 1, Partitions: 1, FreePorts: true, Logger: slog.New(slog.DiscardHandler),
 	})
 	must(t, err)
 	defer func() {

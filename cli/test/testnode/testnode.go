@@ -25,7 +25,7 @@ func Options(cluster, dir string, store meta.Store, ports datanode.Listeners) da
 		ClusterID: cluster, DataDir: dir, Advertise: "127.0.0.1", Version: "test", Listeners: ports, Meta: store,
 		OpenEngine: func(dir string) (engine.Engine, error) { return mem.Open(dir, mem.Options{}) }, EngineName: "mem",
 		Logger: slog.New(slog.DiscardHandler), Memory: memory.Parts{RowCache: 1 << 20, Changefeeds: 8 << 20},
-		LogDiskBytes: 1 << 30, LogSegmentBytes: 1 << 20, DiskSpace: testkit.EmptyDisk, FatalPanics: true,
+		LogDiskBytes: 1 << 30, LogSegmentBytes: 1 << 20, DiskSpace: testkit.EmptyDisk,
 	}
 }
 

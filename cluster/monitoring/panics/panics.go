@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 )
 
@@ -90,6 +91,14 @@ func NewRecorder(logger *slog.Logger) *Recorder {
 	r := &Recorder{logger: logger}
 	r.mu.counts, r.mu.logged = map[string]Count{}, map[site]bool{}
 	return r
+}
+
+// Default is NewRecorder, except in a test's process. There it returns nil, so that no test can overlook a panic.
+func Default(logger *slog.Logger) *Recorder {
+	if testing.Testing() {
+		return nil
+	}
+	return NewRecorder(logger)
 }
 
 // Note records a panic. If r is nil, it raises the panic again. command must be a name from the program, such as a

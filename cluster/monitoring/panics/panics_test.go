@@ -43,8 +43,8 @@ func TestStackIsLoggedOncePerCommandAndPlace(t *testing.T) {
 	}
 }
 
-func TestPanicContinuesWithoutRecorder(t *testing.T) {
-	var r *Recorder
+func TestPanicContinuesInATest(t *testing.T) {
+	r := Default(slog.Default())
 	p := caught(func() { r.Note("set", caught(outOfRange)) })
 	if p == nil || !strings.Contains(p.Error(), "panics.outOfRange") {
 		t.Errorf("got %v, want the first panic with its stack", p)

@@ -18,9 +18,8 @@ import (
 // A node refuses what it can't answer, and says where the answer is.
 func TestRefusals(t *testing.T) {
 	c, err := local.Start(t.Context(), local.Options{
-		FatalPanics: true,
-		ClusterID:   "dc-a",
-		DataDir:     t.TempDir(), Nodes: 2, Partitions: 2, Replicas: 2, FreePorts: true, Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true,
+		ClusterID: "dc-a",
+		DataDir:   t.TempDir(), Nodes: 2, Partitions: 2, Replicas: 2, FreePorts: true, Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true,
 	})
 	if err != nil {
 		t.Fatal(err)

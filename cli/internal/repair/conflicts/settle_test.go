@@ -45,8 +45,7 @@ func start(id string) (*redis.Client, func(), error) {
 		return nil, nil, err
 	}
 	c, err := local.Start(context.Background(), local.Options{
-		FatalPanics: true,
-		ClusterID:   id, DataDir: dir, Nodes: 1, Partitions: 2, Replicas: 1, FreePorts: true, Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true,
+		ClusterID: id, DataDir: dir, Nodes: 1, Partitions: 2, Replicas: 1, FreePorts: true, Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true,
 	})
 	if err != nil {
 		return nil, nil, errors.Join(err, os.RemoveAll(dir))

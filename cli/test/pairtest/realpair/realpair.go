@@ -18,8 +18,7 @@ func Use(t testing.TB) {
 func start(t testing.TB, id string, partitions int) pairtest.Running {
 	t.Helper()
 	c, err := local.Start(t.Context(), local.Options{
-		FatalPanics: true,
-		ClusterID:   id, DataDir: t.TempDir(), Nodes: 1, Partitions: partitions, Replicas: 1, FreePorts: true,
+		ClusterID: id, DataDir: t.TempDir(), Nodes: 1, Partitions: partitions, Replicas: 1, FreePorts: true,
 		Logger: slog.New(slog.DiscardHandler), OptimizedFsync: true,
 	})
 	if err != nil {
