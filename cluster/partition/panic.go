@@ -15,7 +15,7 @@ type internalError string
 func (e internalError) Error() string { return string(e) }
 
 // notePanic records err if it is a panic, and returns the client's error. Otherwise it returns "". partial says
-// that an earlier evaluation, or another partition, may have made a part of the request's changes.
+// that another partition may have made a part of the request's changes.
 func notePanic(to *panics.Recorder, err error, name string, partial bool) internalError {
 	if err == nil {
 		return ""

@@ -164,7 +164,8 @@ func TestPanicAfterAPageAdmitsItsChanges(t *testing.T) {
 			}
 			c.More = []byte("next")
 		})
-		expect(t, "the command", c.leader().run(pages), internalReply("incr", true))
+		want := strings.TrimSpace(command.Interrupted) + ": ERR internal error in 'incr'\r\n"
+		expect(t, "the command", c.leader().run(pages), want)
 		expect(t, "the first page", c.do("get", "n"), bulk("1"))
 	})
 }

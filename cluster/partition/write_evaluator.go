@@ -109,7 +109,7 @@ func (eval *evaluator) evaluate(l *lane, req *command.Request, b *batch) (*comma
 	eval.touches.begin(b)
 	c, err := &eval.ctx, eval.run(l, req, b)
 	eval.touches.end()
-	bug := eval.noteEvaluationPanic(err, resume != nil || spreads(req.Spec, eval.opts.SinglePartition))
+	bug := eval.noteEvaluationPanic(err, spreads(req.Spec, eval.opts.SinglePartition))
 	if bug != "" {
 		err = bug
 		eval.rollback(b, mutations) // even without a mutation: the views may have stopped halfway through an update

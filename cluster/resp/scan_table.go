@@ -85,8 +85,10 @@ func (s *tableScan) run(rd *round, spec *command.Spec, args [][]byte, arg []byte
 		s.postpone(rd)
 		return ""
 	}
-	postponed := s.ask(rd, spec)
-	rd.srv.scanJobs.Add(-1)
+	postponed := func() bool {
+		defer rd.srv.scanJobs.Add(-1) // also after a panic
+		return s.ask(rd, spec)
+	}()
 	if postponed {
 		s.postpone(rd)
 	}
