@@ -486,12 +486,13 @@ func (r *Request) Discard(outcome Outcome) {
 
 // Sender is the client of a Request.
 type Sender interface {
-	// Killed reports whether CLIENT KILL has closed its connection. Any goroutine may call it.
-	Killed() bool
+	// Left reports whether the client is known to have given up its requests, or was killed. Any goroutine may
+	// call it.
+	Left() bool
 }
 
-// Abandoned reports whether the request's client was killed.
-func (r *Request) Abandoned() bool { return r.Sender != nil && r.Sender.Killed() }
+// Abandoned reports whether the request's client has left. Unless the request has begun, it ends Elsewhere.
+func (r *Request) Abandoned() bool { return r.Sender != nil && r.Sender.Left() }
 
 // Writer names the client that has made one change of a key, if its Request has a Client.
 type Writer struct {

@@ -57,7 +57,7 @@ func (ld *leader) runLane(l *lane) {
 	ld.readFence()
 	for !l.failed && !l.blocked && l.next < len(l.reqs) {
 		req := l.reqs[l.next]
-		if ld.sendsBack(l, req) {
+		if ld.sendsBack(l, req) || l.abandoned(req) {
 			l.fail(ld.replies.leader)
 		} else if l.ends == nil || !l.endUnrun(req) {
 			if ld.admits(l, req) {

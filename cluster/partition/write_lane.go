@@ -68,12 +68,10 @@ func (l *lane) fail(leader uint64) {
 // request gets an error instead of the outcome Elsewhere, because its timeout is already running.
 func (l *lane) hasBlocked(req *command.Request) bool { return l.wait != nil && l.wait.req == req }
 
-const killedText = "ERR the client was killed; nothing was changed"
-
-// mayDrop reports whether the lane's next request can be left out. A request that has begun has to finish, and a
-// request on the whole namespace may have run in other partitions.
-func (l *lane) mayDrop(req *command.Request) bool {
-	return l.resume == nil && l.ahead == nil && !l.hasBlocked(req) && req.Spec.Scope != command.ScopeNamespace
+// abandoned reports whether the lane ends before its next request, because the client has left. A request that has
+// begun has to finish. The front end sends the others again if later ones have run in other partitions.
+func (l *lane) abandoned(req *command.Request) bool {
+	return req.Abandoned() && l.resume == nil && l.ahead == nil && !l.hasBlocked(req)
 }
 
 // elsewhere ends a request that this replica can't finish.

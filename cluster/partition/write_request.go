@@ -55,8 +55,6 @@ func (ld *leader) refusesUnrun(l *lane, req *command.Request, flags command.Flag
 	switch {
 	case l.aheadPanicked == req:
 		l.refuse(req, command.InternalError(req.Spec.Name, false))
-	case req.Abandoned() && l.mayDrop(req):
-		l.refuse(req, killedText)
 	case ld.refuseAll(&req.Reply):
 		l.resolve(req, command.Answered)
 	case ld.refusesAsClosed(req, flags):

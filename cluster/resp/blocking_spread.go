@@ -186,6 +186,7 @@ func (s *spreadWait) take(partition int, keys ...int) bool {
 	reply := bytes.TrimPrefix(rd.askCall(k), []byte("*1\r\n"))
 	switch {
 	case isNull(reply) || isNullArray(reply):
+		rd.lanes.end.turn++ // the command hasn't begun, so its next try may still be dropped
 		return false
 	case bytes.HasPrefix(reply, []byte("-"+command.ErrSyncerOnly)): // it names EXEC
 		s.k.Reply.Error(closedRefusal(s.c.lanes.replica, s.k))

@@ -13,6 +13,7 @@ type call struct {
 	partition int
 	prefixed  bool     // the client sent the key with its namespace in front
 	inspected bool     // the front end inspects the reply, so it has to be complete
+	turn      uint64   // see pipelineEnd
 	begun     int64    // start time: see meter. 0: not set yet; negative: recorded
 	isLarge   bool     // a read whose reply is written in parts when its turn comes
 	skip      bool     // the client wants no reply (CLIENT REPLY)

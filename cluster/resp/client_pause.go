@@ -32,11 +32,16 @@ func (c *conn) hooks(spec *command.Spec, args [][]byte) (problem string) {
 		return ""
 	}
 	if hooked&(hookPause|hookGrowth) != 0 && pausable(spec) {
+		began := c.srv.now()
 		if hooked&hookPause != 0 {
 			c.awaitPause(c.tx.mayWrite(spec))
 		}
 		c.awaitHold(spec, args)
 		c.followUsers() // the client may have lost its rights meanwhile
+		if c.srv.now().Sub(began) >= longWait && c.presence.look() {
+			c.srv.stats.abandoned.Add(1)
+			c.closing = true
+		}
 		if c.closing {
 			return "ERR the connection was closed while it was paused"
 		}

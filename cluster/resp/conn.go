@@ -15,6 +15,7 @@ type conn struct {
 	srv         *Server
 	nc          net.Conn
 	session     session
+	presence    presence
 	in          input
 	ahead       lookahead
 	out         output
@@ -53,8 +54,10 @@ func newConn(s *Server, nc net.Conn, kind PortKind, namespace string) *conn {
 	c.out.init(s, nc, &c.in, &c.meter)
 	c.meter.srv, c.meter.session, c.meter.client = s, &c.session, nc
 	c.router.session = &c.session
-	c.replies.session, c.replies.out = &c.session, &c.out
+	c.presence.srv, c.presence.nc, c.presence.opened = s, nc, s.uptime(s.now())
+	c.replies.session, c.replies.out, c.replies.sender = &c.session, &c.out, &c.presence
 	c.lanes.init(s, kind == ClusterPort)
+	c.lanes.end.client, c.lanes.end.out = &c.presence, &c.out
 	c.round = round{srv: s, session: &c.session, out: &c.out, meter: &c.meter, replies: &c.replies, lanes: &c.lanes, maxReads: firstDeferred}
 	c.tx.session, c.tx.router, c.tx.round = &c.session, &c.router, &c.round
 	c.tx.queued.Store(notOpen)
@@ -94,6 +97,7 @@ func (c *conn) serve() (idle bool) {
 // answer runs the commands in the query buffer, and prepares the next read. It returns false if the connection
 // has to end.
 func (c *conn) answer() bool {
+	c.presence.check(c.srv.now(), longRound)
 	for more := true; more; {
 		var err error
 		c.working.Store(c.srv.holds.stamp())
@@ -107,7 +111,7 @@ func (c *conn) answer() bool {
 		c.deliverPushes()
 		c.flush()
 		c.meter.account()
-		if err != nil || c.closing || c.out.broken != nil {
+		if err != nil || c.closing || c.out.broken != nil || c.presence.Left() {
 			return false
 		}
 	}
@@ -145,7 +149,7 @@ func (c *conn) parse() (more bool, err error) {
 	c.in.argv = c.in.argv[:0]
 	c.ahead.restart()
 	c.refresh()
-	for n := 0; !c.closing; n++ {
+	for n := 0; !c.closing && !c.presence.Left(); n++ {
 		if n == roundLimit || c.round.full() || c.working.Load() != c.srv.holds.stamp() {
 			return true, nil
 		}
@@ -178,7 +182,9 @@ func (c *conn) protocolError(err error) {
 // release closes the connection and frees everything it held.
 func (c *conn) release() {
 	c.meter.account()
-	if (c.srv.stopping.Load() || c.dismissed.Load()) && c.out.broken == nil {
+	if c.presence.Left() && c.out.broken != errPanicked { // after a panic, the parser may be in any state
+		c.dropRest()
+	} else if (c.srv.stopping.Load() || c.dismissed.Load()) && c.out.broken == nil {
 		c.closeGracefully()
 	}
 	c.nc.Close()

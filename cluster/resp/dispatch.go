@@ -10,6 +10,7 @@ import (
 // command runs one command or adds it to its lanes.
 func (c *conn) command(args [][]byte) {
 	c.meter.counts.commands++
+	c.lanes.end.turn++
 	c.followUsers()
 	c.replies.beginCommand()
 	spec, stale, problem := command.Resolve(args, &c.srv.opt.Limits)
@@ -55,6 +56,10 @@ func (c *conn) command(args [][]byte) {
 		c.meter.count(spec)
 		c.dispatch(spec, args, stale)
 		c.meter.timed(spec, args, c.replies.last(), c.replies.failed)
+		// A read of a hung disk has held the writes behind it. A client that is slow to take a reply holds them itself.
+		if c.meter.took >= longRound && c.srv.tick.Load()-c.out.stalled.Load() > 1 {
+			c.presence.look()
+		}
 	}
 	c.replies.endCommand()
 	c.closing = c.closing || c.session.surplus

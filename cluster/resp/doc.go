@@ -65,6 +65,7 @@
 //  15. A client that has logged in can send while it takes no replies, until the budget ends its connection.
 //  16. An idle connection holds the same few KiB whatever it sent or read before.
 //  17. A panic on a connection's goroutine ends that connection only. Its error is never another command's reply.
+//  18. A write that was held doesn't start after its client has left. The dropped commands are the connection's last.
 //
 // # Concurrency
 //

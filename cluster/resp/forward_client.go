@@ -92,9 +92,8 @@ type nodeStream struct {
 		cancels []*forwardpb.Cancel
 		flights map[uint64]*flight
 		points  leaderPoints
+		due     deadlines
 	}
-
-	misled bool // the address has led to another process; run owns it
 }
 
 func newForwarder(s *Server) *forwarder {
@@ -212,7 +211,6 @@ func (p *nodeStream) run() {
 		if err != nil && !left && p.f.ctx.Err() == nil && !p.down.Swap(true) {
 			p.f.srv.opt.Logger.Warn("forwarding to a node broke off", "address", p.addr, "error", err)
 		}
-		p.misled = p.misled || direct.Misdirected(err)
 		p.fail(left || direct.Misdirected(err))
 	}
 }
@@ -225,15 +223,14 @@ func (p *nodeStream) stream() error {
 	if err != nil {
 		return err
 	}
-	if p.misled {
-		// gRPC may not know yet that the connection was closed for that, and a write on it would have no known outcome.
-		// So an empty lane goes first, which every node refuses. Recv returns the error of Send, too.
-		_ = stream.Send(&forwardpb.Request{Lanes: []*forwardpb.Lane{{}}})
-		if _, err := stream.Recv(); err != nil {
-			return err
-		}
-		p.misled = false
+	// An empty lane goes first, which every node refuses. Its answer has the node's clock. It also shows that the
+	// connection still exists: if not, a write on it would have no known outcome. Recv returns the error of Send, too.
+	_ = stream.Send(&forwardpb.Request{Lanes: []*forwardpb.Lane{{}}})
+	first, err := stream.Recv()
+	if err != nil {
+		return err
 	}
+	p.noteUptime(first, p.f.srv.now())
 	ended := make(chan error, 1)
 	go func() { ended <- p.receive(stream) }()
 	var libraries carried
@@ -270,14 +267,15 @@ func (p *nodeStream) nextFrame() *forwardpb.Request {
 		return nil
 	}
 	frame, size, n := &forwardpb.Request{Sender: p.f.sender}, 0, 0
-	for _, fl := range p.mu.queue {
-		if size > frameTarget {
-			break
-		}
-		n++
-		size += fl.size
+	for ; n < len(p.mu.queue) && size <= frameTarget; n++ {
+		size += p.mu.queue[n].size
+	}
+	now := p.f.srv.now()
+	sent := p.mu.due.forFrame(size, p.f.srv.uptime(now))
+	for _, fl := range p.mu.queue[:n] {
 		if p.mu.flights[fl.wire.Id] == fl { // otherwise it has expired
 			fl.sent = true
+			p.mu.due.stamp(fl, now, sent)
 			frame.Lanes = append(frame.Lanes, fl.wire)
 		}
 	}
@@ -301,12 +299,19 @@ func (p *nodeStream) receive(stream grpc.BidiStreamingClient[forwardpb.Request, 
 		p.down.Store(false)
 		p.ticketless.Store(!resp.Tickets) // before a refused lane is sent again
 		now := p.f.srv.now()
+		p.noteUptime(resp, now)
 		for _, a := range resp.Answers {
 			if fl := p.removeFlight(a, now); fl != nil {
 				fl.answer(p.f.srv, a)
 			}
 		}
 	}
+}
+
+func (p *nodeStream) noteUptime(resp *forwardpb.Response, now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.due.note(resp.Uptime, p.f.srv.uptime(now))
 }
 
 // removeFlight removes and returns the flight that an answer is for, or nil if that has ended.
@@ -329,7 +334,7 @@ func (p *nodeStream) fail(unrun bool) {
 	p.mu.Lock()
 	flights := p.mu.flights
 	p.mu.flights = make(map[uint64]*flight)
-	p.mu.queue, p.mu.bytes, p.mu.cancels = nil, 0, nil
+	p.mu.queue, p.mu.bytes, p.mu.cancels, p.mu.due = nil, 0, nil, deadlines{}
 	p.mu.Unlock()
 	for _, fl := range flights {
 		// A write that was sent may have run. Without that proof it goes to a recall, not to another

@@ -54,9 +54,10 @@ func (fl *flight) unblock(how command.UnblockHow) {
 	}
 	p.mu.Lock()
 	if p.mu.flights[fl.wire.Id] == fl {
-		if fl.until.IsZero() || !fl.told {
-			fl.until, fl.told = p.f.srv.now().Add(p.f.srv.opt.ForwardTimeout), true
+		if fl.lane.calls[0].blocks() && (fl.until.IsZero() || !fl.told) { // any other command may have begun
+			fl.until = p.f.srv.now().Add(p.f.srv.opt.ForwardTimeout)
 		}
+		fl.told = true
 		p.mu.cancels = append(p.mu.cancels, &forwardpb.Cancel{Id: fl.wire.Id, How: uint32(how)})
 	}
 	p.mu.Unlock()
@@ -152,6 +153,10 @@ func (fl *flight) answer(s *Server, a *forwardpb.Answer) {
 	whole := len(a.Outcomes) == len(calls) && len(a.Lengths) == len(calls)
 	fl.lane.remote = a.Refusal == forwardpb.Refusal_REFUSAL_NONE
 	fl.lane.shown = shownBy(a)
+	if l := fl.lane; a.Refusal == forwardpb.Refusal_REFUSAL_LATE {
+		l.advanced, l.jammed = l.delays < mostDelays, true
+		l.delays = min(l.delays+1, mostDelays)
+	}
 	for i, k := range calls {
 		k.Outcome = command.Elsewhere
 		switch {

@@ -56,9 +56,9 @@ type servedStream struct {
 		waits   map[uint64]*waiting
 		closing bool // the server closes: no further lane is run
 	}
-	killed killedLanes
-	room   chan struct{} // signals that unsent has shrunk
-	last   chan struct{} // closed when no further answer will come
+	left leftLanes
+	room chan struct{} // signals that unsent has shrunk
+	last chan struct{} // closed when no further answer will come
 }
 
 // waiting is a blocking command that isn't answered yet.
@@ -110,6 +110,7 @@ func (f *forwardService) Exchange(stream grpc.BidiStreamingServer[forwardpb.Requ
 	go func() { received <- v.receive(ctx, stream) }()
 	select {
 	case err := <-received:
+		v.left.all.Store(true)
 		v.cancelAll()
 		v.held.Wait()
 		cancel()
@@ -238,7 +239,7 @@ func (v *servedStream) send(ctx context.Context, stream grpc.BidiStreamingServer
 		}
 		for answers := v.takeAnswers(); len(answers) > 0; {
 			n, size, slots := 0, 0, 0
-			frame := forwardpb.Response{Tickets: true}
+			frame := forwardpb.Response{Tickets: true, Uptime: uptimeOnWire(v.srv.uptime(v.srv.now()))}
 			for n < len(answers) && size < frameTarget {
 				size += len(answers[n].Replies) + laneOverhead
 				if answers[n].slot {
@@ -311,6 +312,10 @@ func (v *servedStream) run(sender uint64, l *forwardpb.Lane) {
 		v.answer(&forwardpb.Answer{Id: l.Id, Refusal: forwardpb.Refusal_REFUSAL_NAMESPACE})
 		return
 	}
+	if isLate(l, v.srv) {
+		v.answer(&forwardpb.Answer{Id: l.Id, Refusal: forwardpb.Refusal_REFUSAL_LATE})
+		return
+	}
 	if isProbe(l) {
 		p := exec.Progress()
 		v.answer(&forwardpb.Answer{
@@ -360,7 +365,7 @@ func (v *servedStream) runRequests(
 		v.queueAnswer(queuedAnswer{answerOf(l.Id, exec, reqs, large), true, account})
 		return
 	}
-	sender := &remoteSender{&v.killed, l.Id}
+	sender := &remoteSender{&v.left, l.Id}
 	for _, req := range left {
 		req.Sender = sender
 	}
@@ -441,7 +446,7 @@ func (v *servedStream) cancel(c *forwardpb.Cancel) {
 	if w != nil && c.How <= uint32(command.UnblockError) && how >= command.UnblockGone {
 		w.exec.Unblock(w.req, how)
 	} else if how == command.UnblockGone {
-		v.killed.add(c.Id)
+		v.left.add(c.Id)
 	}
 }
 

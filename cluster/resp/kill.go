@@ -144,13 +144,10 @@ func (c *conn) kill(f *clientFilter) (n int64) {
 			c.closing = true
 			continue
 		}
-		other.session.abandoned.Store(true)
+		other.presence.left.Store(true)
 		other.nc.Close() // ends reading and writing, and the wait of a blocking command
 	}
-	c.srv.forwarder.cancelKilled()
+	c.srv.forwarder.cancelLeft()
 	c.srv.paused.wake()
 	return n
 }
-
-// Killed implements command.Sender.
-func (s *session) Killed() bool { return s.abandoned.Load() }

@@ -25,6 +25,8 @@ type lane struct {
 	shown     command.ReadPoint // that node's progress after its answer
 	advanced  bool              // a leader has answered a part of the last attempt, or decided it
 	recalls   int               // attempts that a recall has decided
+	delays    int               // attempts that reached the leader's node too late
+	client    *presence         // nil unless the lane is a round's
 }
 
 // maxRecalls bounds how often a lane gets a new RetryFor after a recall. A lane that breaks every stream must end.
@@ -51,6 +53,7 @@ type lanes struct {
 	reads   int               // reads that wait behind writes
 	writes  bool              // a lane has a write
 	wait    *wait             // the blocking command that is this round's only one, or nil
+	end     pipelineEnd
 
 	pending atomic.Int32 // lanes of the current attempt without an outcome
 	wake    chan struct{}
@@ -90,7 +93,7 @@ func (ls *lanes) add(k *call) {
 	if l == nil {
 		l = ls.newLane(k.ns, k.partition)
 	}
-	l.calls = append(l.calls, k)
+	l.calls, k.turn = append(l.calls, k), ls.end.turn
 	if k.isWrite() {
 		ls.writes = true
 	} else {
@@ -106,7 +109,7 @@ func (ls *lanes) newLane(ns *Namespace, partition int) *lane {
 	}
 	l := ls.all[ls.open]
 	ls.open++
-	*l = lane{ns: ns, partition: partition, calls: l.calls[:0], reqs: l.reqs[:0]}
+	*l = lane{ns: ns, partition: partition, calls: l.calls[:0], reqs: l.reqs[:0], client: ls.end.client}
 	if ls.open > 8 {
 		if ls.index == nil {
 			ls.index = make(map[laneKey]*lane)
@@ -129,11 +132,13 @@ func (ls *lanes) run() {
 			ls.runUnused(l)
 		}
 	}
+	defer ls.end.finish()
 	again := retries{srv: ls.srv, backoff: leaderBackoff, hurried: ls.hurried}
 	for {
 		if ls.wait != nil {
 			ls.wait.prepareAttempt()
 		}
+		ls.end.enforce(ls.all[:ls.open], ls.writes, again.longHold())
 		started := ls.attempt()
 		preloadConfirmed(ls.all[:ls.open])
 		advanced := false
@@ -227,13 +232,13 @@ func (ls *lanes) start(l *lane) bool {
 		k.Result = command.Result{}
 		l.reqs = append(l.reqs, &k.Request)
 	}
-	switch {
-	case exec != nil && (exec.Leading() || !away || stale(l)):
+	switch held := ls.end.holds(l); {
+	case !held && exec != nil && (exec.Leading() || !away || stale(l)):
 		l.local, l.exec = true, exec
 		ls.pending.Add(1)
 		exec.Submit(l.reqs, ls.done)
 		return true
-	case away && ls.forwards(l) && !ls.srv.contact.stillLost(l.ns, l.partition):
+	case !held && away && ls.forwards(l) && !ls.srv.contact.stillLost(l.ns, l.partition):
 		l.local, l.replica = false, exec
 		ls.pending.Add(1)
 		if exec != nil {
@@ -283,7 +288,7 @@ func (ls *lanes) settle(l *lane) bool {
 				left = append(left, k)
 				continue
 			}
-			if k.MayBeginAgain() {
+			if ls.end.note(k); k.MayBeginAgain() {
 				k.Discard(command.Elsewhere)
 				k.Paged, left = true, append(left, k)
 				continue

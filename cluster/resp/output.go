@@ -25,6 +25,7 @@ type output struct {
 	written int64        // bytes that were passed to write
 	broken  error        // the write error that ended the connection
 	writing atomic.Int64 // tick at which the current write began; 0 if there is none
+	stalled atomic.Int64 // tick at which the last write ended that had to wait for the client
 	// reading counts the reads that wait for the client to take a part. Each keeps its replica from closing.
 	reading atomic.Int32
 	// account pays for the replies of a round while they are built, wait and are written.
@@ -75,6 +76,9 @@ func (o *output) write(b []byte) {
 		o.meter.counts.out += uint64(n)
 		if err != nil {
 			o.broken = err
+		}
+		if tick := o.srv.tick.Load(); o.writing.Load() != tick {
+			o.stalled.Store(tick)
 		}
 		b = b[len(chunk):]
 	}

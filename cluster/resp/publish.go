@@ -14,12 +14,16 @@ func publish(sharded bool) func(c *conn, args [][]byte) (problem string) {
 		}
 		c.session.needsMaster = true
 		m := command.Publication{Sharded: sharded, Channel: args[1], Message: args[2]}
+		if c.lanes.end.drops(c.lanes.end.turn) { // its transaction was dropped
+			return leftText
+		}
 		if len(c.replies.queue) == 0 {
 			c.replies.integer(c.srv.publish(c.session.mu.home, &m))
 			return ""
 		}
 		k := c.replies.newCall()
 		k.ns, k.Outcome, k.Published = c.session.home, command.Answered, []command.Publication{m}
+		k.turn = c.lanes.end.turn
 		c.replies.enqueue(k)
 		return ""
 	}
@@ -32,7 +36,7 @@ func (rd *round) publish(k *call) {
 	if k.Trace != nil && rd.scripts.c != nil {
 		rd.scripts.c.followTrace(k)
 	}
-	if len(k.Published) == 0 {
+	if len(k.Published) == 0 || k.Spec == nil && rd.lanes.end.drops(k.turn) {
 		return
 	}
 	rd.session.needsMaster = true // a standby runs a script that only publishes

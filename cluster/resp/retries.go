@@ -19,6 +19,15 @@ type retries struct {
 	last     bool            // the server closes, and the deadline allows for that
 	news     bool            // a new leader was found during a pause
 	extended bool            // the deadline allows for a second election
+	paused   bool            // an attempt has waited for a leader
+}
+
+// longHold returns the time from which the next attempt counts as held.
+func (r *retries) longHold() time.Duration {
+	if r.paused {
+		return longWait
+	}
+	return longRound
 }
 
 // next waits until it is time to send a lane again. started says whether the last attempt reached a
@@ -44,6 +53,7 @@ func (r *retries) next(l *lane, started bool) bool {
 	if r.hurried || !now.Before(r.deadline) || r.srv.grown(l.ns) != nil || r.srv.contact.stillLost(l.ns, l.partition) {
 		return false
 	}
+	r.paused = true
 	t := time.NewTimer(r.backoff.Next())
 	defer t.Stop()
 	select {

@@ -61,6 +61,7 @@ type Server struct {
 	peak      peak
 	outages   outages
 	contact   Contact
+	absence   absence
 	news      leaderNotifier
 	channels  *pubsub.Broker
 	tracked   tracked
@@ -105,6 +106,7 @@ func New(opt Options) (*Server, error) {
 	s.settings.init(&opt)
 	s.applySettings()
 	s.paused.changed, s.holds.srv, s.contact.srv = make(chan struct{}), s, s
+	s.absence.srv = s
 	s.cursors = cursors.New(opt.NodeID, s.tableBytes())
 	s.tracked.most = s.tableBytes()
 	s.tenants.srv, s.tenants.mu.byName = s, make(map[string]*tenant)
@@ -127,6 +129,9 @@ func randomHex(n int) string {
 }
 
 func (s *Server) now() time.Time { return time.Now() }
+
+// uptime converts a time to the monotonic clock of sinceStart.
+func (s *Server) uptime(t time.Time) time.Duration { return t.Sub(s.started) + 1 }
 
 // Serve accepts connections until the listener fails or the server closes. Closing the server
 // closes the listener, and Serve returns nil. namespace is the one that a NamespacePort or
@@ -240,9 +245,10 @@ func (s *Server) forget(c *conn) {
 // Run closes connections that are idle or don't take their replies, and gives up forwarded requests
 // whose answer is overdue. When ctx ends, it closes the server and returns.
 func (s *Server) Run(ctx context.Context) error {
-	var audit sync.WaitGroup
-	defer audit.Wait()
-	audit.Go(s.auditTracked)
+	var others sync.WaitGroup
+	defer others.Wait()
+	others.Go(s.auditTracked)
+	others.Go(s.absence.run)
 	t := time.NewTicker(tickEvery)
 	defer t.Stop()
 	for {
@@ -254,7 +260,10 @@ func (s *Server) Run(ctx context.Context) error {
 		case <-t.C:
 			tick := s.tick.Add(1)
 			s.contact.sample(tick)
-			s.sweep(tick)
+			s.absence.sample(s.now())
+			if left := s.sweep(tick); left {
+				s.forwarder.cancelLeft()
+			}
 			s.rates.sample(s)
 			s.peak.sample()
 			s.outages.sample(s)
@@ -264,8 +273,10 @@ func (s *Server) Run(ctx context.Context) error {
 }
 
 // sweep closes idle and stuck connections, and those of subscribers that may no longer be. It also starts
-// the backlogs of stalled connections, and lets idle ones free their buffers.
-func (s *Server) sweep(tick int64) {
+// the backlogs of stalled connections, and lets idle ones free their buffers. It reports whether it has found a client
+// that has left.
+func (s *Server) sweep(tick int64) (left bool) {
+	now := s.now()
 	idle := s.settings.idleTimeout.Load() / int64(tickEvery)
 	stuck := max(int64(s.opt.OutputTimeout/tickEvery), 1)
 	hangs := s.opt.DiskHangs != nil && s.opt.DiskHangs()
@@ -273,6 +284,7 @@ func (s *Server) sweep(tick int64) {
 	defer s.mu.Unlock()
 	for _, c := range s.mu.conns {
 		c.revoke()
+		left = c.sweepPresence(now) || left
 		if p := c.reach.Load(); p != nil && tick%restAfter == 0 {
 			p.freeSpare()
 		}
@@ -298,6 +310,7 @@ func (s *Server) sweep(tick int64) {
 			c.in.maybeWakeLocked(tick)
 		}
 	}
+	return left
 }
 
 // pause waits for d. It returns false if the server closes meanwhile.

@@ -42,7 +42,7 @@ type session struct {
 	surplus   bool        // the namespace that it has named has no room for it
 	anonymous atomic.Bool // see anonymous.go; written under tenants.mu
 	settled   bool        // it has ended or is the operator's, and so never becomes anonymous; under tenants.mu
-	abandoned atomic.Bool // another client has killed or displaced it
+	abandoned atomic.Bool // another client has displaced it
 
 	// needsMaster says that this round had a command that is of no use in a standby; dismissMisled clears it.
 	needsMaster bool

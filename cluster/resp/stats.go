@@ -13,7 +13,7 @@ type stats struct {
 	blocked, subscribers                                     atomic.Int64
 	forwarded, forwardLost, served, confirmed                atomic.Uint64
 	forwardRan, forwardUnrun, forwardUndecided               atomic.Uint64
-	scanRestarts, errors                                     atomic.Uint64
+	scanRestarts, errors, abandoned                          atomic.Uint64
 
 	specs map[*command.Spec]*specStats // the map's keys never change
 }
@@ -70,7 +70,7 @@ func (s *stats) reset() {
 	for _, n := range [...]*atomic.Uint64{
 		&s.accepted, &s.rejected, &s.idle, &s.stuck, &s.dropped, &s.protocolErrors, &s.commands, &s.netIn, &s.netOut,
 		&s.forwarded, &s.forwardLost, &s.served, &s.confirmed, &s.forwardRan, &s.forwardUnrun, &s.forwardUndecided,
-		&s.scanRestarts, &s.errors,
+		&s.scanRestarts, &s.errors, &s.abandoned,
 	} {
 		n.Store(0)
 	}
@@ -90,6 +90,7 @@ type Stats struct {
 	Dropped        uint64 // connections whose commands or replies exceeded MemoryBudget
 	ProtocolErrors uint64
 	Commands       uint64
+	Abandoned      uint64 // commands that were dropped because their client had left
 	ScanRestarts   uint64 // scans that began again, because their cursor was unknown or out of date
 	NetInBytes     uint64
 	NetOutBytes    uint64
@@ -118,6 +119,7 @@ func (s *Server) Stats() Stats {
 		Served: s.stats.served.Load(), Confirmed: s.stats.confirmed.Load(), Calls: make(map[string]uint64),
 		ForwardRan: s.stats.forwardRan.Load(), ForwardUnrun: s.stats.forwardUnrun.Load(),
 		ForwardUndecided: s.stats.forwardUndecided.Load(), ScanRestarts: s.stats.scanRestarts.Load(),
+		Abandoned: s.stats.abandoned.Load(),
 	}
 	for spec, of := range s.stats.specs {
 		if n := of.calls.Load(); n > 0 {

@@ -126,6 +126,7 @@ func (s *storm) run(c *Cluster) {
 	}
 	sales := startSales(c, time.Second)
 	tallies := startTallies(c, 3*time.Second, c.Nodes...) // any of them may lose the majority
+	orders := startOrders(c, 2*time.Second)
 	for range stormFaults {
 		s.backups = append(s.backups, c.Etcd.Backup())
 		s.pass(stormTime(s.random, 10*time.Millisecond, 25*time.Second))
@@ -136,6 +137,7 @@ func (s *storm) run(c *Cluster) {
 		c.Must(w.Violations())
 	}
 	tallies.stop()
+	orders.stop()
 	if sales.stop(); s.random.IntN(2) == 0 {
 		w.Stop() // the repair mustn't depend on writes
 	}
@@ -154,6 +156,7 @@ func (s *storm) run(c *Cluster) {
 	s.checkWanted()
 	w.Check()
 	sales.check()
+	orders.check()
 	tallies.end()
 	s.checkCanaries()
 	s.removePaused()

@@ -38,6 +38,8 @@ const (
 	Refusal_REFUSAL_CLOSING Refusal = 4
 	// The lane is a probe. The answer has the term, index and history for its ticket.
 	Refusal_REFUSAL_PROBE Refusal = 5
+	// The lane has arrived after its latest time.
+	Refusal_REFUSAL_LATE Refusal = 6
 )
 
 // Enum value maps for Refusal.
@@ -49,6 +51,7 @@ var (
 		3: "REFUSAL_MALFORMED",
 		4: "REFUSAL_CLOSING",
 		5: "REFUSAL_PROBE",
+		6: "REFUSAL_LATE",
 	}
 	Refusal_value = map[string]int32{
 		"REFUSAL_NONE":      0,
@@ -57,6 +60,7 @@ var (
 		"REFUSAL_MALFORMED": 3,
 		"REFUSAL_CLOSING":   4,
 		"REFUSAL_PROBE":     5,
+		"REFUSAL_LATE":      6,
 	}
 )
 
@@ -942,7 +946,7 @@ func (x *Request) GetSender() uint64 {
 }
 
 // Cancel ends the wait of a lane's blocking command. If the client is gone, other commands that haven't begun
-// are refused. The lane still gets an answer.
+// aren't run. The lane still gets an answer.
 type Cancel struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1282,8 +1286,10 @@ type Lane struct {
 	Term             uint64 `protobuf:"varint,16,opt,name=term,proto3" json:"term,omitempty"`
 	History          uint64 `protobuf:"fixed64,17,opt,name=history,proto3" json:"history,omitempty"`
 	After            uint64 `protobuf:"varint,18,opt,name=after,proto3" json:"after,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// latest is the receiver's uptime after which it must refuse the lane, or 0. Release 1.5.0 ignores it.
+	Latest        uint64 `protobuf:"varint,19,opt,name=latest,proto3" json:"latest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Lane) Reset() {
@@ -1421,11 +1427,20 @@ func (x *Lane) GetAfter() uint64 {
 	return 0
 }
 
+func (x *Lane) GetLatest() uint64 {
+	if x != nil {
+		return x.Latest
+	}
+	return 0
+}
+
 type Response struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Answers []*Answer              `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
 	// tickets says that the node takes lanes with a ticket.
-	Tickets       bool `protobuf:"varint,2,opt,name=tickets,proto3" json:"tickets,omitempty"`
+	Tickets bool `protobuf:"varint,2,opt,name=tickets,proto3" json:"tickets,omitempty"`
+	// uptime is the node's monotonic clock in milliseconds. Release 1.5.0 lacks it.
+	Uptime        uint64 `protobuf:"varint,3,opt,name=uptime,proto3" json:"uptime,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1472,6 +1487,13 @@ func (x *Response) GetTickets() bool {
 		return x.Tickets
 	}
 	return false
+}
+
+func (x *Response) GetUptime() uint64 {
+	if x != nil {
+		return x.Uptime
+	}
+	return 0
 }
 
 type Answer struct {
@@ -1964,7 +1986,7 @@ const file_forward_proto_rawDesc = "" +
 	"\x04Part\x123\n" +
 	"\arefusal\x18\x01 \x01(\x0e2\x19.zankv.forward.v1.RefusalR\arefusal\x12\x14\n" +
 	"\x05reply\x18\x02 \x01(\fR\x05reply\x12\x12\n" +
-	"\x04last\x18\x03 \x01(\bR\x04last\"\xd1\x03\n" +
+	"\x04last\x18\x03 \x01(\bR\x04last\"\xe9\x03\n" +
 	"\x04Lane\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1c\n" +
@@ -1982,10 +2004,12 @@ const file_forward_proto_rawDesc = "" +
 	"\x11ticket_partitions\x18\x0f \x01(\rR\x10ticketPartitions\x12\x12\n" +
 	"\x04term\x18\x10 \x01(\x04R\x04term\x12\x18\n" +
 	"\ahistory\x18\x11 \x01(\x06R\ahistory\x12\x14\n" +
-	"\x05after\x18\x12 \x01(\x04R\x05after\"X\n" +
+	"\x05after\x18\x12 \x01(\x04R\x05after\x12\x16\n" +
+	"\x06latest\x18\x13 \x01(\x04R\x06latest\"p\n" +
 	"\bResponse\x122\n" +
 	"\aanswers\x18\x01 \x03(\v2\x18.zankv.forward.v1.AnswerR\aanswers\x12\x18\n" +
-	"\atickets\x18\x02 \x01(\bR\atickets\"\xe9\x02\n" +
+	"\atickets\x18\x02 \x01(\bR\atickets\x12\x16\n" +
+	"\x06uptime\x18\x03 \x01(\x04R\x06uptime\"\xe9\x02\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x123\n" +
 	"\arefusal\x18\x02 \x01(\x0e2\x19.zankv.forward.v1.RefusalR\arefusal\x12\x1a\n" +
@@ -2016,14 +2040,15 @@ const file_forward_proto_rawDesc = "" +
 	"\asharded\x18\x02 \x01(\bR\asharded\x12\x18\n" +
 	"\achannel\x18\x03 \x01(\fR\achannel\x12\x18\n" +
 	"\amessage\x18\x04 \x01(\fR\amessage\x12\x12\n" +
-	"\x04loss\x18\x05 \x01(\rR\x04loss*\x87\x01\n" +
+	"\x04loss\x18\x05 \x01(\rR\x04loss*\x99\x01\n" +
 	"\aRefusal\x12\x10\n" +
 	"\fREFUSAL_NONE\x10\x00\x12\x14\n" +
 	"\x10REFUSAL_NOT_HERE\x10\x01\x12\x15\n" +
 	"\x11REFUSAL_NAMESPACE\x10\x02\x12\x15\n" +
 	"\x11REFUSAL_MALFORMED\x10\x03\x12\x13\n" +
 	"\x0fREFUSAL_CLOSING\x10\x04\x12\x11\n" +
-	"\rREFUSAL_PROBE\x10\x052\x9f\x02\n" +
+	"\rREFUSAL_PROBE\x10\x05\x12\x10\n" +
+	"\fREFUSAL_LATE\x10\x062\x9f\x02\n" +
 	"\aForward\x12E\n" +
 	"\bExchange\x12\x19.zankv.forward.v1.Request\x1a\x1a.zankv.forward.v1.Response(\x010\x01\x12E\n" +
 	"\x06Recall\x12\x1f.zankv.forward.v1.RecallRequest\x1a\x1a.zankv.forward.v1.Verdicts\x12?\n" +

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"google.golang.org/grpc"
@@ -45,6 +47,7 @@ type link struct {
 	again chan struct{} // the other node has connected here, so it can be reached
 	// down says that the last stream has failed for lack of a connection, or that a ping got no answer in time.
 	down, pinged atomic.Bool
+	refused      atomic.Bool           // the node's machine has refused the last connection
 	lease        atomic.Pointer[lease] // never nil
 	renewing     atomic.Bool           // a lease was asked for, and the answer hasn't come
 	mu           struct {
@@ -101,12 +104,17 @@ func (b *Broker) SetNodes(nodes []Node) {
 }
 
 // Unreachable returns the nodes that this one has no connection to, or that don't answer on it.
-func (b *Broker) Unreachable() map[uint64]bool {
+func (b *Broker) Unreachable() map[uint64]bool { return b.down(true) }
+
+// Silent is Unreachable without the nodes whose machines refuse connections.
+func (b *Broker) Silent() map[uint64]bool { return b.down(false) }
+
+func (b *Broker) down(withRefusing bool) map[uint64]bool {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	down := map[uint64]bool{}
 	for id, l := range b.links {
-		if l.down.Load() {
+		if l.down.Load() && (withRefusing || !l.refused.Load()) {
 			down[id] = true
 		}
 	}
@@ -166,6 +174,8 @@ func (l *link) run(ctx context.Context) {
 		} else if direct.Misdirected(err) {
 			pause = retryMisdirected
 		}
+		// gRPC keeps only the text of a dial's error.
+		l.refused.Store(strings.Contains(status.Convert(err).Message(), syscall.ECONNREFUSED.Error()))
 		l.down.Store(status.Code(err) == codes.Unavailable)
 		l.fail(err)
 		retry := time.NewTimer(pause)
@@ -318,6 +328,7 @@ func (l *link) receive(stream grpc.BidiStreamingClient[pubsubpb.Frame, pubsubpb.
 		}
 		l.pinged.Store(false)
 		l.down.Store(false)
+		l.refused.Store(false)
 		l.takeLease(k)
 		caughtUp := false
 		l.progress(func() {

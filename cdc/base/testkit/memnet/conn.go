@@ -198,6 +198,16 @@ func (c *conn) Write(b []byte) (written int, err error) {
 	}
 }
 
+// PeerClosed reports whether the other end's close has arrived, as POLLRDHUP does.
+func (c *conn) PeerClosed() bool {
+	p := c.in
+	p.Lock()
+	defer p.Unlock()
+	_, next := p.arrivedLocked()
+	arrived := p.writerClosed && next.IsZero() && c.host.network.obstacle(c.dialer, c.listener) == nil
+	return arrived || p.broken || p.readerClosed
+}
+
 // CloseWrite lets the other end read EOF after the bytes that were written.
 func (c *conn) CloseWrite() error {
 	c.sendEnd()

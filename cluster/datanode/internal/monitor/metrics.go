@@ -58,6 +58,7 @@ var (
 	walSyncs          = metric.Desc("wal_sync_seconds", "Syncs of the log")
 	clients           = metric.Desc("clients", "Client connections")
 	commandsTotal     = metric.Desc("commands_total", "Commands answered", "command")
+	abandonedTotal    = metric.Desc("abandoned_commands_total", "Commands dropped because their client had left")
 	commandLatency    = metric.Desc("command_duration_seconds", "Time from a command's arrival to its reply", "command")
 	forwardedTotal    = metric.Desc("forwarded_total", "Requests sent on to the partition's leader")
 	confirmedTotal    = metric.Desc("confirmed_reads_total", "Reads answered here after the partition's leader had confirmed the replica's state")
@@ -134,6 +135,7 @@ func (st *Stats) collectFrontEnd(out metric.Scrape) {
 	for command, l := range st.Front.Latencies() {
 		out <- prometheus.MustNewConstHistogram(commandLatency, l.Count, l.Total.Seconds(), l.Below, command)
 	}
+	out.Counter(abandonedTotal, s.Abandoned)
 	out.Counter(forwardedTotal, s.Forwarded)
 	out.Counter(confirmedTotal, s.Confirmed)
 	out.Counter(forwardLostTotal, s.ForwardLost)

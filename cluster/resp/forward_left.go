@@ -9,34 +9,35 @@ import (
 	"github.com/zankv/zankv/cluster/command"
 )
 
-// cancelKilled tells the leaders which of the forwarded lanes belong to killed clients.
-func (f *forwarder) cancelKilled() {
+// cancelLeft tells the leaders which of the forwarded lanes belong to clients that have left.
+func (f *forwarder) cancelLeft() {
 	f.mu.Lock()
 	peers := slices.Collect(maps.Values(f.mu.peers))
 	f.mu.Unlock()
-	var killed []*flight
+	var left []*flight
 	for _, p := range peers {
 		p.mu.Lock()
 		for _, fl := range p.mu.flights {
-			if fl.lane.calls[0].Abandoned() {
-				killed = append(killed, fl)
+			if fl.lane.calls[0].Abandoned() && !fl.told {
+				left = append(left, fl)
 			}
 		}
 		p.mu.Unlock()
 	}
-	for _, fl := range killed {
+	for _, fl := range left {
 		fl.unblock(command.UnblockGone)
 	}
 }
 
-// killedLanes has the ids of a stream's latest lanes whose clients were killed. Ids grow, so later lanes need no lock.
-type killedLanes struct {
+// leftLanes has the ids of a stream's latest lanes whose clients have left. Ids grow, so later lanes need no lock.
+type leftLanes struct {
+	all     atomic.Bool // the stream has broken, so its sender may give up any lane
 	highest atomic.Uint64
 	mu      sync.Mutex
 	ids     []uint64
 }
 
-func (k *killedLanes) add(id uint64) {
+func (k *leftLanes) add(id uint64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.ids = append(k.ids[max(len(k.ids)-maxServed, 0):], id)
@@ -45,13 +46,13 @@ func (k *killedLanes) add(id uint64) {
 
 // remoteSender is the command.Sender of a forwarded lane.
 type remoteSender struct {
-	lanes *killedLanes
+	lanes *leftLanes
 	id    uint64
 }
 
-func (s *remoteSender) Killed() bool {
-	if s.id > s.lanes.highest.Load() {
-		return false
+func (s *remoteSender) Left() bool {
+	if all := s.lanes.all.Load(); all || s.id > s.lanes.highest.Load() {
+		return all
 	}
 	s.lanes.mu.Lock()
 	defer s.lanes.mu.Unlock()

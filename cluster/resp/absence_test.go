@@ -1,0 +1,55 @@
+package resp
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/zankv/zankv/cdc/base/testkit"
+)
+
+// A bubble's clock can't stand still for one node, so the test sets the node's last reading back.
+func TestStandstill(t *testing.T) {
+	for _, scene := range []struct {
+		nodes         int
+		stood         time.Duration
+		drops, closes bool
+	}{
+		{2, 700 * time.Millisecond, false, false},
+		{2, 2 * time.Second, true, false},
+		{2, 4 * time.Second, true, true},
+		{1, time.Minute, true, false},
+	} {
+		testkit.Bubble(t, func(t *testing.T) {
+			n := newCluster(t, scene.nodes, nil, oneNamespace(1)).nodes[0]
+			idle, subscriber, gone := n.dial(NamespacePort), n.dial(NamespacePort), n.dial(NamespacePort)
+			subscriber.want(confirmed("subscribe", "news", 1), "subscribe", "news")
+			time.Sleep(time.Second + time.Millisecond)
+
+			n.srv.absence.mu.Lock() // holds the node until the commands and the close have both arrived
+			n.srv.absence.awake.Store(new(time.Now().Add(-scene.stood)))
+			gone.send(encode("SET", "order", "paid") + encode("PUBLISH", "news", "late"))
+			gone.nc.Close()
+			n.srv.absence.mu.Unlock()
+			time.Sleep(2 * time.Second)
+			synctest.Wait()
+
+			fresh := n.dial(NamespacePort)
+			fresh.want(":1\r\n", "PUBLISH", "news", "fresh")
+			if dropped := n.srv.Stats().Abandoned; scene.drops {
+				fresh.want("$-1\r\n", "GET", "order")
+				subscriber.expect(message("message", "news", "fresh"))
+				if dropped != 2 {
+					t.Errorf("%+v: %d commands count as dropped, want 2", scene, dropped)
+				}
+			} else {
+				fresh.want("$4\r\npaid\r\n", "GET", "order")
+			}
+			if fresh.want("+OK\r\n", "SET", "k", "v"); scene.closes {
+				idle.ended()
+			} else {
+				idle.want("+OK\r\n", "SET", "k", "v")
+			}
+		})
+	}
+}
