@@ -86,7 +86,7 @@ func (c *conn) block(t *target, spec *command.Spec, args [][]byte) {
 	k := new(call)
 	k.Reply.RESP3, k.Reply.Account = c.session.mu.resp3, &c.out.account
 	k.Spec, k.Args, k.prefixed = spec, args, t.prefixed
-	k.ns, k.partition, k.Sender = t.ns, t.partition, &c.presence
+	k.ns, k.partition = t.ns, t.partition
 	w := &wait{c: c, k: k, began: c.srv.now(), total: blockTime(spec, args), told: make(chan command.UnblockHow, 1)}
 	w.remember(spec, args)
 	if t.prefixed && t.ns.Password == "" {

@@ -55,9 +55,8 @@ func newConn(s *Server, nc net.Conn, kind PortKind, namespace string) *conn {
 	c.meter.srv, c.meter.session, c.meter.client = s, &c.session, nc
 	c.router.session = &c.session
 	c.presence.srv, c.presence.nc, c.presence.opened = s, nc, s.uptime(s.now())
-	c.replies.session, c.replies.out, c.replies.sender = &c.session, &c.out, &c.presence
-	c.lanes.init(s, kind == ClusterPort)
-	c.lanes.end.client, c.lanes.end.out = &c.presence, &c.out
+	c.replies.session, c.replies.out = &c.session, &c.out
+	c.lanes.init(s, kind == ClusterPort, &pipelineEnd{client: &c.presence, out: &c.out})
 	c.round = round{srv: s, session: &c.session, out: &c.out, meter: &c.meter, replies: &c.replies, lanes: &c.lanes, maxReads: firstDeferred}
 	c.tx.session, c.tx.router, c.tx.round = &c.session, &c.router, &c.round
 	c.tx.queued.Store(notOpen)

@@ -67,10 +67,12 @@ func (s *Server) DeleteRange(ctx context.Context, ns *Namespace, r Range) (keys 
 		return 0, errors.New(rangeStopped)
 	}
 	defer s.group.Done()
-	return s.deleteRange(ctx, ns, r, nil)
+	return s.deleteRange(ctx, ns, r, nil, nil)
 }
 
-func (s *Server) deleteRange(ctx context.Context, ns *Namespace, r Range, only cursors.Selection) (int64, error) {
+func (s *Server) deleteRange(
+	ctx context.Context, ns *Namespace, r Range, only cursors.Selection, end *pipelineEnd,
+) (int64, error) {
 	first := command.RangeResult{Next: command.RemoveKeys, From: r.Start}
 	if r.DryRun {
 		first.Next = command.CountKeys
@@ -82,7 +84,7 @@ func (s *Server) deleteRange(ctx context.Context, ns *Namespace, r Range, only c
 		}
 	}
 	var ls lanes
-	ls.init(s, false)
+	ls.init(s, false, end)
 	var progress RangeProgress
 	for len(left) > 0 {
 		began, before := s.now(), len(left)
@@ -165,7 +167,7 @@ func (c *conn) delPrefix(args [][]byte) (problem string) {
 	if problem != "" {
 		return problem
 	}
-	keys, err := c.srv.deleteRange(context.Background(), who.ns, Range{Start: start, End: end}, only)
+	keys, err := c.srv.deleteRange(context.Background(), who.ns, Range{Start: start, End: end}, only, c.lanes.end)
 	switch {
 	case err != nil && keys > 0:
 		return fmt.Sprintf(rangeBegun, err, keys)

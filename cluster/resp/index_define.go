@@ -161,7 +161,7 @@ func (s *Server) dropUnlessOfTable(ns *Namespace, name string) error {
 // like is an empty reply with the protocol and the account for them.
 func (s *Server) askLeaders(ns *Namespace, first, end int, q command.Queued, like command.Reply) ([][]byte, error) {
 	var ls lanes
-	ls.init(s, false)
+	ls.init(s, false, nil)
 	calls := make([]call, end-first)
 	for i := range calls {
 		k := &calls[i]

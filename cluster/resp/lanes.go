@@ -26,7 +26,7 @@ type lane struct {
 	advanced  bool              // a leader has answered a part of the last attempt, or decided it
 	recalls   int               // attempts that a recall has decided
 	delays    int               // attempts that reached the leader's node too late
-	client    *presence         // nil unless the lane is a round's
+	client    *presence         // nil if the lane has none
 }
 
 // maxRecalls bounds how often a lane gets a new RetryFor after a recall. A lane that breaks every stream must end.
@@ -53,15 +53,15 @@ type lanes struct {
 	reads   int               // reads that wait behind writes
 	writes  bool              // a lane has a write
 	wait    *wait             // the blocking command that is this round's only one, or nil
-	end     pipelineEnd
+	end     *pipelineEnd      // nil if the lanes have no client
 
 	pending atomic.Int32 // lanes of the current attempt without an outcome
 	wake    chan struct{}
 	done    func() // the method oneDone, bound once
 }
 
-func (ls *lanes) init(s *Server, cluster bool) {
-	ls.srv, ls.cluster = s, cluster
+func (ls *lanes) init(s *Server, cluster bool, end *pipelineEnd) {
+	ls.srv, ls.cluster, ls.end = s, cluster, end
 	ls.wake = make(chan struct{}, 1)
 	ls.done = ls.oneDone
 }
@@ -93,7 +93,9 @@ func (ls *lanes) add(k *call) {
 	if l == nil {
 		l = ls.newLane(k.ns, k.partition)
 	}
-	l.calls, k.turn = append(l.calls, k), ls.end.turn
+	if l.calls = append(l.calls, k); ls.end != nil {
+		k.turn, k.Sender, l.client = ls.end.turn, ls.end.client, ls.end.client
+	}
 	if k.isWrite() {
 		ls.writes = true
 	} else {
@@ -109,7 +111,7 @@ func (ls *lanes) newLane(ns *Namespace, partition int) *lane {
 	}
 	l := ls.all[ls.open]
 	ls.open++
-	*l = lane{ns: ns, partition: partition, calls: l.calls[:0], reqs: l.reqs[:0], client: ls.end.client}
+	*l = lane{ns: ns, partition: partition, calls: l.calls[:0], reqs: l.reqs[:0]}
 	if ls.open > 8 {
 		if ls.index == nil {
 			ls.index = make(map[laneKey]*lane)

@@ -15,6 +15,7 @@ const leftText = "ERR the client has left; nothing was changed"
 
 // pipelineEnd decides which commands of a client that has left still run. They must be the first ones of its pipeline.
 // But lanes run in parallel, so a later command may have taken effect in another partition, or a part of the same one.
+// The methods that lanes call do nothing for nil.
 type pipelineEnd struct {
 	client *presence
 	out    *output
@@ -26,7 +27,7 @@ type pipelineEnd struct {
 // note is called for a call that has its outcome. Storing a script comes before the EVAL of the same turn.
 func (e *pipelineEnd) note(k *call) {
 	unchanged := k.Outcome == command.Answered && k.Reply.IsError() && k.Spec.Flags&command.Scripted == 0
-	if k.isWrite() && !unchanged && k.Spec != scriptLoad {
+	if e != nil && k.isWrite() && !unchanged && k.Spec != scriptLoad {
 		e.begun = max(e.begun, k.turn)
 	}
 }
@@ -36,6 +37,9 @@ func (e *pipelineEnd) drops(turn uint64) bool { return e.cut && turn > e.begun }
 
 // enforce comes before each attempt, while no lane runs. long is the length of a long hold.
 func (e *pipelineEnd) enforce(all []*lane, writes bool, long time.Duration) {
+	if e == nil {
+		return
+	}
 	p, s := e.client, e.client.srv
 	now := s.now()
 	p.since.CompareAndSwap(0, int64(s.uptime(now)))
@@ -58,8 +62,10 @@ func reachWriteLeader(s *Server, all []*lane) bool {
 
 // finish comes after the last attempt. If the lanes took long, the commands behind them have waited too.
 func (e *pipelineEnd) finish() {
-	e.client.check(e.client.srv.now(), longRound)
-	e.client.since.Store(0)
+	if e != nil {
+		e.client.check(e.client.srv.now(), longRound)
+		e.client.since.Store(0)
+	}
 }
 
 func (e *pipelineEnd) drop(all []*lane) {
@@ -93,5 +99,5 @@ func (e *pipelineEnd) drop(all []*lane) {
 // holds reports whether a lane must not start, because it writes for a stale connection of a node that is cut off. The
 // cut may have healed a moment ago, and the command may be from before it.
 func (e *pipelineEnd) holds(l *lane) bool {
-	return e.client != nil && e.client.stale() && !e.client.Left() && l.writes()
+	return e != nil && e.client.stale() && !e.client.Left() && l.writes()
 }

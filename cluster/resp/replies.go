@@ -21,7 +21,6 @@ const (
 type replies struct {
 	session *session
 	out     *output
-	sender  command.Sender
 	queue   []*call // calls in the order of their replies
 	calls   []*call // pool of calls; the first used ones belong to this round
 	used    int
@@ -192,7 +191,7 @@ func (q *replies) newCall() *call {
 	buf := k.Reply.Buf[:0]
 	*k = call{parts: k.parts[:0], order: k.order[:0], args: k.args[:0], weight: k.weight}
 	k.Reply.Buf, k.Reply.RESP3, k.Client = buf, q.session.mu.resp3, q.session.noLoop
-	k.Reply.Account, k.Sender = &q.out.account, q.sender
+	k.Reply.Account = &q.out.account
 	return k
 }
 

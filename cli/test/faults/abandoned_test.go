@@ -120,11 +120,13 @@ func TestHeldWritesOfClosedConnectionsDontStart(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			Run(t, Options{}, func(c *Cluster) {
 				news := hearing(c.Followers(0)[1], "SUBSCRIBE", "news")
+				c.Nodes[0].Must("SET", "kept", "1")
 				n := hold(c)
 				for _, commands := range [][]string{
 					{"INCR n", "PUBLISH news m", "INCR n"},
 					{"MULTI", "INCR n", "PUBLISH news m", "EXEC"},
 					{`EVAL "return redis.call('INCR', KEYS[1])" 1 n`},
+					{"DELPREFIX kept"},
 				} {
 					conn := dialled(n)
 					post(c, conn, commands...)
@@ -134,7 +136,7 @@ func TestHeldWritesOfClosedConnectionsDontStart(t *testing.T) {
 				if heard := news(); heard != "" || abandoned(n) < 3 {
 					c.T.Errorf("the subscriber got %q, and %d commands count as dropped", heard, abandoned(n))
 				}
-				wantStored(n, "1", "GET", "n")
+				wantStored(n, "1 1", "MGET", "n", "kept")
 			})
 		})
 	}
