@@ -14,6 +14,7 @@ func FuzzCommands(f *testing.F) {
 		"incrbyfloat\x00k\x000x1p-16445\x01incrbyfloat\x00k\x00-1e4932\x01setrange\x00k\x0070\x00x",
 		"scan\x000\x00match\x00[^a-\x00count\x001\x01command\x00getkeys\x00mset\x00a\x00b\x01command\x00docs\x00get",
 		"expire\x00k\x00-9223372036854775808\x00nx\x01mset\x00a\x00b\x00c\x01flushdb\x00sync\x01randomkey\x01stale.get\x00k\x01set",
+		"revscan\x00users:",
 	} {
 		f.Add([]byte(seed), true)
 	}

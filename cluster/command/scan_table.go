@@ -38,7 +38,9 @@ func tableScan(name string, kind int, summary string) *Spec {
 		syntax, arity = "table:cursor type=(KV|HASH|LIST|SET|ZSET) [MATCH pattern] [COUNT count]", -3
 	}
 	return &Spec{
-		Name: name, Syntax: syntax, Arity: arity, Flags: ReadOnly | ManyRows | TableScan, Scope: ScopeNamespace, Gather: GatherOwn,
+		Name: name, Syntax: syntax, Arity: arity, Scope: ScopeNamespace, Gather: GatherOwn,
+		// Scripts and transactions would give Run the client's arguments, which aren't split.
+		Flags:   ReadOnly | ManyRows | TableScan | NoScript | NoMulti,
 		Run:     func(c *Context) error { return c.scanTable(kind) },
 		Summary: summary + " A command of ZanKV's own.", Since: "1.0.0", Group: "generic", Complexity: "O(N), N being COUNT",
 	}
@@ -93,6 +95,9 @@ func (c *Context) scanTable(kind int) error {
 
 func (p *tablePage) parse() (problem string) {
 	args := p.c.Args
+	if len(args) < 3 { // Arity is that of the client's form, which has one argument less
+		return ErrSyntax
+	}
 	p.prefix = append(append([]byte(nil), args[1]...), ':')
 	if problem = p.parseCursor(args[2]); problem != "" {
 		return problem

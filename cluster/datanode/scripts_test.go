@@ -313,3 +313,27 @@ func TestSave(t *testing.T) {
 		client.wantPart(fmt.Sprintf(unsaved, 0), "INFO persistence")
 	})
 }
+
+// TestScriptsRefuseTableScans uses one partition, where scripts may call commands on the whole namespace.
+func TestScriptsRefuseTableScans(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		const refusal = "ERR This Redis command is not allowed from script"
+		c := startCluster(t, 2, 1, 1, 0)
+		for _, n := range c.nodes {
+			for _, database := range []string{"0", "1"} { // the second one doesn't exist
+				client := talk(t, n, n.bound, "SELECT "+database)
+				for _, scan := range []string{"REVSCAN", "ADVSCAN", "ADVREVSCAN", "FULLSCAN"} {
+					call := "redis.call('" + scan + "', 'users:', 'KV')"
+					if scan == "REVSCAN" {
+						call = "redis.call('REVSCAN', 'users:')"
+					}
+					client.wantPart(refusal, `EVAL "return `+call+`" 0`)
+					client.want("f", "FUNCTION LOAD REPLACE "+library("f", call))
+					client.wantPart(refusal, "FCALL f 0")
+					client.wantPart("noscript no_multi", "COMMAND INFO "+scan)
+				}
+			}
+		}
+	})
+}

@@ -161,9 +161,6 @@ func (tx *transaction) route(it *queuedCommand, args [][]byte) (problem string) 
 		return ""
 	case command.ScopeNamespace:
 		switch {
-		// a partition is asked with another form of the command
-		case it.Spec.Flags&command.TableScan != 0 && it.Spec.Name != "scan":
-			return notInMulti
 		case tx.session.mu.bound == "":
 			return unboundCommand
 		case tx.session.ns == nil:
