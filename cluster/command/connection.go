@@ -68,7 +68,7 @@ var connections = []*Spec{
 			{Name: "client|capa", Syntax: "capability...",
 				Arity: -3, Flags: NoScript | Loading | Stale, Scope: ScopeConnection, Categories: []string{"connection"},
 				Summary: "Takes a client's capabilities, and needs none.", Since: "8.0.0", Group: "connection", Complexity: "O(1)"},
-			{Name: "client|setinfo", Syntax: "attr=(libname=LIB-NAME|libver=LIB-VER)",
+			{Name: "client|setinfo", Syntax: "attr=(LIB-NAME libname|LIB-VER libver)",
 				Arity: 4, Flags: NoScript | Loading | Stale, Scope: ScopeConnection, Categories: []string{"connection"}, Tips: tipsOfAll,
 				Summary: "Takes the name or version of the client library.", Since: "7.2.0", Group: "connection", Complexity: "O(1)"},
 			{Name: "client|setname", Syntax: "connection-name",

@@ -11,7 +11,8 @@ const ErrIndexOptionsFormat = "ERR INDEXMISSING and INDEXEMPTY need a newer even
 // indexes are the commands of secondary indexes. The front end answers them, and asks the partitions
 // with the steps in index_step.go.
 var indexes = []*Spec{
-	indexSpec("ft.create", "index:string [data_type=ON type:string] [prefixes=PREFIX (count prefix...)] SCHEMA, field...",
+	indexSpec("ft.create", "index:string [data_type=ON type:string] [prefixes=PREFIX (count prefix...)] "+
+		"SCHEMA, fields=(field [AS alias] field-type [option...])...",
 		-5, Write|DenyOOM, "Defines a secondary index, and begins to build it."),
 	inCategories(indexSpec("ft.dropindex", "index:string [DD]", -2, Write,
 		"Removes a secondary index. With DD, also its keys."), "search", "dangerous"),

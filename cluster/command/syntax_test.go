@@ -2,6 +2,7 @@ package command
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 )
@@ -84,4 +85,42 @@ func TestBadSyntaxPanics(t *testing.T) {
 			parseSyntax("test", text)
 		}()
 	}
+}
+
+// TestSyntaxFitsArity checks that Arity allows the shortest call that each Syntax describes.
+func TestSyntaxFitsArity(t *testing.T) {
+	for _, family := range All() {
+		for _, s := range append([]*Spec{family}, family.Subcommands...) {
+			n := 1 + strings.Count(s.Name, "|") + fewestWords(parseSyntax(s.Name, s.Syntax)...)
+			if s.Syntax != "" && !s.arityFits(n) {
+				t.Errorf("%s %s may have %d words, but Arity is %d", s.Name, s.Syntax, n, s.Arity)
+			}
+		}
+	}
+}
+
+func fewestWords(list ...argument) (n int) {
+	for _, a := range list {
+		if a.optional {
+			continue
+		}
+		if a.hasToken {
+			n++
+		}
+		switch a.kind {
+		case "pure-token":
+		case "block":
+			n += fewestWords(a.inner...)
+		case "oneof":
+			fewest := math.MaxInt
+			for _, choice := range a.inner {
+				choice.optional = false
+				fewest = min(fewest, fewestWords(choice))
+			}
+			n += fewest
+		default:
+			n++
+		}
+	}
+	return n
 }
