@@ -16,7 +16,8 @@ var parts = map[string][]string{
 	"streams": {"backupfmt", "cdc", "conflict", "deployments", "replay", "cli/test/kafkatest", "cli/test/states"},
 	"tools":   {"cli"},
 	"clients": {
-		"cli/test/conformance", "cli/test/costs", "cli/test/importtest", "cli/test/psynctest", "cli/test/sentinel",
+		"cli/test/commands", "cli/test/conformance", "cli/test/costs", "cli/test/importtest", "cli/test/psynctest",
+		"cli/test/sentinel",
 	},
 	"e2e":     {"cli/test/e2e"},
 	"crashes": {"cli/test/bound", "cli/test/mainjob", "cli/test/processes", "cli/test/robustness"},
