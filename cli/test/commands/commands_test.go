@@ -96,7 +96,8 @@ func (r *round) refill(namespace string) {
 	r.untilRefill[namespace] = 200
 	lines := []line{
 		{"FLUSHDB"}, {"FUNCTION", "FLUSH"}, {"FUNCTION", "LOAD", otherLibrary}, {"FUNCTION", "DUMP"},
-		{"FUNCTION", "LOAD", relayLibrary}, {"SCRIPT", "LOAD", storedScript}, {"CONFIG", "SET", "notify-keyspace-events", "KEA"},
+		{"FUNCTION", "LOAD", relayLibrary}, {"SCRIPT", "LOAD", storedScript},
+		strings.Fields("CONFIG SET notify-keyspace-events KEA"),
 		strings.Fields("ACL SETUSER anna on nopass"),
 		strings.Fields("ACL SETUSER limited on nopass ~t:* ~__cdc__:* &a* +@all -lcs"),
 		strings.Fields("FT.CREATE i ON HASH PREFIX 1 t: SCHEMA a NUMERIC c TAG"),

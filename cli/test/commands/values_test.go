@@ -65,7 +65,8 @@ func usualValues() map[string][]line {
 		"hidx.from condition": {{"a > 0"}, {"a >= 1 and a < 3"}},
 		"hidx.from command":   {{"HGETALL", "$"}, {"HGET", "$", "a"}},
 		"command": {
-			{"GET", "a"}, {"MSET", "a", "1"}, {"EVAL", "", "1", "a"}, {"SORT", "a", "STORE", "b"}, {"XREAD", "STREAMS", "a", "0"},
+			{"GET", "a"}, {"MSET", "a", "1"}, {"EVAL", "", "1", "a"}, {"SORT", "a", "STORE", "b"},
+			{"XREAD", "STREAMS", "a", "0"},
 		},
 	}
 	for names, list := range map[string]string{
