@@ -1,10 +1,12 @@
 package commands
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/zankv/zankv/cluster/command/script"
 )
@@ -69,11 +71,12 @@ func usualValues() map[string][]line {
 			{"XREAD", "STREAMS", "a", "0"},
 		},
 	}
+	soon := time.Now().Add(10 * time.Second)
 	for names, list := range map[string]string{
 		"any string":    "a b c 1",
 		"any integer":   "0 1 1 2 3 -1 100",
 		"any double":    "0 1 1.5 2 80",
-		"any unix-time": "1 946684900 946684900000 4102444800", // a bubble begins at 946684800 s
+		"any unix-time": fmt.Sprint(1, soon.Unix(), soon.UnixMilli(), soon.AddDate(50, 0, 0).Unix()),
 		"any pattern":   "* t:* *a* t:{a}*->a [a-c] #",
 
 		"cursor,bit,destination-db,select index,numreplicas,numlocal": "0 0 1",
