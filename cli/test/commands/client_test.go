@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -131,7 +132,9 @@ func (c *cluster) exchange(w way, address string, greeting, lines []line, spec *
 			c.tell(address, w.greeting()[0], line{"CLIENT", "UNBLOCK", greeted[0].field("id").text})
 		}
 	})
-	if err != nil {
+	if errors.Is(err, errEndless) && slices.ContainsFunc(lines, line.asksForEndlessReply) {
+		return nil, nil // the client leaves, and the bubble's clock stands still until the node stops sending
+	} else if err != nil {
 		return replies, err
 	}
 	if w.protocol == 2 && spec.Name != "hello" {
@@ -140,6 +143,13 @@ func (c *cluster) exchange(w way, address string, greeting, lines []line, spec *
 		}
 	}
 	return inStep(replies, len(lines), closed, special)
+}
+
+func (l line) asksForEndlessReply() bool {
+	return slices.ContainsFunc(l, func(word string) bool {
+		count, err := strconv.ParseInt(word, 10, 64)
+		return err == nil && count < -mostElements
+	})
 }
 
 // inStep checks the number of replies, and returns them without pushes and the reply to RESET.

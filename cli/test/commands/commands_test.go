@@ -9,8 +9,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/script"
 )
@@ -27,6 +29,23 @@ func TestEveryCommandInEveryWay(t *testing.T) {
 	if !t.Failed() {
 		counts.check(t, all)
 	}
+}
+
+// TestEndlessReply checks that the test's client leaves such a reply, and that the nodes then stop sending it.
+func TestEndlessReply(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, rand.New(rand.NewPCG(testkit.Seed(t), 0)), func(err error) { t.Error(err) })
+		for _, r := range roles {
+			w := way{"one", namespacePort, plain, r, 2}
+			address, call := w.address(c.nodeWith(r, "one", "set")), line{"SRANDMEMBER", "set", "-9223372036854775807"}
+			c.tell(address, line{"SADD", "set", "a"})
+			replies, err := c.exchange(w, address, w.greeting(), []line{call}, call.spec())
+			if replies != nil || err != nil {
+				t.Errorf("%s: got %v, %v: want the client to leave", r, replies, err)
+			}
+			must(t, wait.For(t.Context(), time.Second))
+		}
+	})
 }
 
 // round sends each command to a new cluster, on each kind of port and in each wrapper.

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -90,12 +91,23 @@ func readBulk(in *bufio.Reader, size int64) (string, error) {
 	return string(b[:size]), nil
 }
 
+// mostElements bounds the test's memory. A node streams as many random members as a negative count asks for.
+const mostElements = 200_000
+
+var errEndless = errors.New("the reply has too many elements to read")
+
 func readElements(in *bufio.Reader, n int64) ([]reply, error) {
 	elements := []reply{}
 	for i := range n {
+		if i == mostElements {
+			return nil, errEndless
+		}
 		e, err := readReply(in)
+		if errors.Is(err, io.EOF) {
+			err = io.ErrUnexpectedEOF
+		}
 		if err != nil {
-			return nil, fmt.Errorf("element %d of %d: %v", i+1, n, err)
+			return nil, fmt.Errorf("element %d of %d: %w", i+1, n, err)
 		}
 		elements = append(elements, e)
 	}
