@@ -11,13 +11,13 @@ import (
 	"net/http"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/memnet"
-	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/testnode"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/datanode"
@@ -56,7 +56,7 @@ func startCluster(t *testing.T, draw *rand.Rand, report func(error)) *cluster {
 	for i := range 3 {
 		host := c.clients.Neighbour()
 		n := &node{ports: openPorts(t, host)}
-		o := testnode.Options("test", t.TempDir(), slowPurges{c.meta}, n.ports)
+		o := testnode.Options("test", t.TempDir(), c.meta, n.ports)
 		o.Dial, o.Tick, o.ElectionTicks = host.Dial, 500*time.Millisecond, 5
 		o.Logger = slog.New(errorLog{report})
 		// With the usual limits, an extreme number makes values and replies of hundreds of megabytes.
@@ -115,20 +115,11 @@ func (c *cluster) dropDatabase(namespace string, number int) {
 	if name := database.Name(namespace, number); c.meta.View().Namespaces[name] != nil {
 		_, err := c.meta.Update(c.t.Context(), name, func(ns *meta.Namespace) error { return ns.Delete(time.Now(), 0) })
 		must(c.t, err)
+		synctest.Wait() // the deletion's grace period
 		must(c.t, c.meta.PurgeNamespace(c.t.Context(), name, time.Now()))
 		testkit.Eventually(c.t, "the purge of "+name, func() bool { return len(c.meta.View().Purges) == 0 })
+		synctest.Wait()
 	}
-}
-
-// slowPurges keeps the order to purge until all nodes have seen it: a bubble's clock waits for them. A node without a
-// replica needn't confirm the order. If it misses it, it keeps the database until it restarts.
-type slowPurges struct{ *memmeta.Store }
-
-func (s slowPurges) ConfirmPurge(ctx context.Context, magic int64, id meta.NodeID) error {
-	if err := wait.For(ctx, time.Millisecond); err != nil {
-		return err
-	}
-	return s.Store.ConfirmPurge(ctx, magic, id)
 }
 
 // wantEqualReplicas compares the replicas of all partitions.

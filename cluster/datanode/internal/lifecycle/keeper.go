@@ -70,6 +70,7 @@ func (k *Keeper) followPlacement(ctx context.Context) error {
 		if err := errors.Join(purger.retire(view), purger.follow(ctx, view)); err != nil {
 			return err
 		}
+		purger.forgetMissed(view)
 		served := k.route(view)
 		if k.o.Table.Generation() != before {
 			k.o.Front.NamespacesChanged()

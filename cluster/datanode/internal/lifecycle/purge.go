@@ -63,6 +63,22 @@ func (p *purger) follow(ctx context.Context, view *meta.View) error {
 	return nil
 }
 
+// forgetMissed stops serving the namespaces whose purge this node has missed. Only nodes with replicas confirm an
+// order, so it may be gone before another node sees it.
+func (p *purger) forgetMissed(view *meta.View) {
+	for config := range p.k.o.Table.Configs() {
+		was, now := p.k.o.Table.WithConfig(config), view.Namespaces[config.Name]
+		// A namespace that is merely missing may be younger than a backup from which etcd was restored.
+		purged := now == nil && config.Deleted || now != nil && now.MagicCode != was.Meta.MagicCode
+		for i := 0; purged && i < len(was.Replicas); i++ {
+			purged = was.Replicas[i].Load() == nil
+		}
+		if purged {
+			p.k.o.Table.Remove(&meta.Purge{Name: config.Name, MagicCode: was.Meta.MagicCode})
+		}
+	}
+}
+
 // purgedFile lists the magic codes of the namespaces that this node has purged, one a line.
 const purgedFile = "purged"
 
