@@ -120,6 +120,13 @@ func pair(a *Host, aAddr *net.TCPAddr, b *Host, bAddr *net.TCPAddr) (atA, atB *c
 
 func (c *conn) delay() time.Duration { return c.host.network.delay(c.dialer, c.listener) }
 
+func (c *conn) listenerPort() int {
+	if c.host == c.listener {
+		return c.local.Port
+	}
+	return c.remote.Port
+}
+
 // handshake waits for a round trip. If ctx ends first, it closes the connection.
 func (c *conn) handshake(ctx context.Context) error {
 	if c.delay() == 0 {
@@ -143,7 +150,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	p.Lock()
 	defer p.Unlock()
 	for {
-		obstacle := c.host.network.obstacle(c.dialer, c.listener)
+		obstacle := c.host.network.obstacle(c.dialer, c.listener, c.listenerPort())
 		arrived, next := p.arrivedLocked()
 		switch {
 		case p.readerClosed:
@@ -168,7 +175,7 @@ func (c *conn) Write(b []byte) (written int, err error) {
 	p.Lock()
 	defer p.Unlock()
 	for myTurn := false; ; {
-		obstacle := c.host.network.obstacle(c.dialer, c.listener)
+		obstacle := c.host.network.obstacle(c.dialer, c.listener, c.listenerPort())
 		refuses := passed(p.refusesFrom)
 		switch {
 		case p.writerClosed:

@@ -42,8 +42,8 @@ type Network struct {
 		delay     map[[2]site]time.Duration
 		loss      map[[2]site]float64
 		random    *rand.Rand
-		blocked   map[[2]*Host]bool // by the machines that dial and listen
-		redirects map[int]int       // by port
+		blocked   map[block]bool
+		redirects map[int]int // by port
 		isolated  map[*Host]bool
 		lastSite  site
 		lastPort  int
@@ -56,7 +56,7 @@ func New() *Network {
 	n := &Network{}
 	n.mu.listeners, n.mu.conns = map[int]*listener{}, map[*conn]bool{}
 	n.mu.cut, n.mu.delay, n.mu.isolated = map[[2]site]bool{}, map[[2]site]time.Duration{}, map[*Host]bool{}
-	n.mu.blocked, n.mu.redirects = map[[2]*Host]bool{}, map[int]int{}
+	n.mu.blocked, n.mu.redirects = map[block]bool{}, map[int]int{}
 	n.mu.loss, n.mu.random = map[[2]site]float64{}, rand.New(rand.NewPCG(1, 1))
 	n.mu.lastPort = firstFreePort
 	return n
@@ -89,11 +89,22 @@ func (h *Host) machine() *Host { return cmp.Or(h.on, h) }
 
 // Block stops or restores the connections that h makes to another host, as a firewall does. To TCP, a line that
 // loses all packets in one direction is cut in both.
-func (h *Host) Block(to *Host, blocked bool) {
+func (h *Host) Block(to *Host, blocked bool) { h.BlockPort(to, anyPort, blocked) }
+
+// block is a firewall's rule between two machines.
+type block struct {
+	dialer, listener *Host
+	port             int
+}
+
+const anyPort = 0
+
+// BlockPort is Block for one port of the other host. Each of the two lifts only its own blocks.
+func (h *Host) BlockPort(to *Host, port int, blocked bool) {
 	n := h.network
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.mu.blocked[[2]*Host{h.machine(), to.machine()}] = blocked
+	n.mu.blocked[block{h.machine(), to.machine(), port}] = blocked
 	n.mu.changed.notify()
 }
 
@@ -159,16 +170,17 @@ func (h *Host) Reset() {
 	}
 }
 
-// obstacle returns nil if the connections that a makes reach b. Otherwise it returns a channel that is closed
-// when that may have changed.
-func (n *Network) obstacle(a, b *Host) <-chan struct{} {
+// obstacle returns nil if the connections that a makes reach a port of b. Otherwise it returns a channel that is
+// closed when that may have changed.
+func (n *Network) obstacle(a, b *Host, port int) <-chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.obstacleLocked(a, b)
+	return n.obstacleLocked(a, b, port)
 }
 
-func (n *Network) obstacleLocked(a, b *Host) <-chan struct{} {
-	cut := n.mu.cut[[2]site{a.site, b.site}] || n.mu.blocked[[2]*Host{a.machine(), b.machine()}]
+func (n *Network) obstacleLocked(a, b *Host, port int) <-chan struct{} {
+	cut := n.mu.cut[[2]site{a.site, b.site}] || n.mu.blocked[block{a.machine(), b.machine(), anyPort}] ||
+		n.mu.blocked[block{a.machine(), b.machine(), port}]
 	if a != b && (cut || n.mu.isolated[a] || n.mu.isolated[b]) {
 		return n.mu.changed.next()
 	}
@@ -247,7 +259,7 @@ func (h *Host) connect(port int) (*conn, <-chan struct{}, error) {
 	if l == nil {
 		return nil, nil, syscall.ECONNREFUSED
 	}
-	if obstacle := n.obstacleLocked(h, l.host); obstacle != nil {
+	if obstacle := n.obstacleLocked(h, l.host, l.addr.Port); obstacle != nil {
 		return nil, obstacle, nil
 	}
 	near, far := pair(h, loopback(n.freePortLocked()), l.host, l.addr)
