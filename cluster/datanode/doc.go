@@ -18,6 +18,7 @@
 //	auth       access rules and users
 //	lifecycle  opening, rebuilding and deleting replicas
 //	fitness    which nodes are best placed to lead
+//	reach      which ports of other nodes are blocked
 //	handover   planned changes of leaders
 //	feeds      the change stream and changefeeds
 //	georep     replication with other clusters

@@ -26,6 +26,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/monitor"
 	"github.com/zankv/zankv/cluster/datanode/internal/primary"
+	"github.com/zankv/zankv/cluster/datanode/internal/reach"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -67,6 +68,7 @@ type Node struct {
 	users      *auth.Users
 	databases  *databases.Catalog
 	clusters   *georep.Clusters
+	reach      *reach.Checker
 	primary    *primary.Finder
 	backend    *frontend.Backend
 	admin      *admin.API

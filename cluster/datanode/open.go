@@ -30,6 +30,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/monitor"
 	"github.com/zankv/zankv/cluster/datanode/internal/primary"
+	"github.com/zankv/zankv/cluster/datanode/internal/reach"
 	"github.com/zankv/zankv/cluster/meta"
 	"github.com/zankv/zankv/cluster/monitoring/panics"
 	"github.com/zankv/zankv/cluster/multiraft"
@@ -188,10 +189,11 @@ func (n *Node) openFrontEnd() (err error) {
 	for namespace, l := range o.Listeners.Sentinel {
 		o.Listeners.Sentinel[namespace] = may.bounded(l)
 	}
+	n.reach = reach.New(reach.Options{ID: n.id, Meta: n.known, Table: n.table, Fitness: n.fitness, Nodes: n.peers})
 	n.primary = primary.New(primary.Options{
 		ID: n.id, ClusterID: o.ClusterID, Meta: n.known, Table: n.table, Roles: n.roles, Logger: o.Logger,
 		Nodes: n.peers, Peers: direct.HTTP(1, n.gate.DialAny(nil)), Ports: o.Listeners.Sentinel, Now: o.clock(),
-		Avoids: n.fitness.Avoids,
+		Avoids: n.fitness.Avoids, StepsAside: n.reach.StepsAside,
 	})
 	n.backend = &frontend.Backend{
 		ID: n.id, Meta: n.known, Table: n.table, Latency: n.latency, Transport: n.transport, Stats: &n.stats,
@@ -215,7 +217,7 @@ func (n *Node) openFrontEnd() (err error) {
 	if err != nil {
 		return fmt.Errorf("redis front end: %w", err)
 	}
-	n.primary.Front = n.front
+	n.primary.Front, n.reach.Contact = n.front, n.front.Contact()
 	return nil
 }
 
@@ -259,7 +261,7 @@ func (n *Node) wireMonitor(started time.Time) {
 	n.health = monitor.NewHealth(monitor.HealthOptions{
 		Self: n.self, Meta: n.known, Table: n.table, Log: n.log, Raft: n.raft, Space: n.space, Latency: n.latency,
 		Front: n.front, Gate: n.gate, Keeper: n.keeper, Scrubs: n.admin.Scrubs, Clocks: n.clocks, Feeds: n.knownFeeds,
-		EngineReads: o.engineReads, Disk: o.Disk, Auth: n.auth, Fitness: n.fitness, Panics: o.Panics,
+		EngineReads: o.engineReads, Disk: o.Disk, Auth: n.auth, Fitness: n.fitness, Panics: o.Panics, Reach: n.reach,
 	})
 	n.stats = monitor.Stats{
 		Self: n.self, ClusterID: o.ClusterID, Started: started, Now: o.clock(), Meta: n.known, Table: n.table,

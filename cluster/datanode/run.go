@@ -70,7 +70,7 @@ func (n *Node) loops() []func(context.Context) error {
 		n.feeds.RunChangefeeds, n.feeds.KeepChildFeeds, n.roles.Inherit, n.roles.Switches.Run,
 		n.clusters.Run, n.primary.Run, n.growth.Run,
 		n.admin.Scrubs.Run, func(ctx context.Context) error { n.admin.Optimizer.Run(ctx); return nil },
-		n.health.Run, n.health.WatchEtcd, n.clocks.Run, n.fitness.Run,
+		n.health.Run, n.health.WatchEtcd, n.clocks.Run, n.fitness.Run, n.reach.Run,
 		func(ctx context.Context) error { return n.backend.WatchLeaders(ctx, n.front) },
 		func(ctx context.Context) error {
 			memory.Lend(ctx, n.cache.Rows(), n.opts.Memory.Loans.RowCache, n.opts.Gauge)

@@ -40,8 +40,8 @@ func (r *Roles) Open() bool { return r.Complete && !r.SyncerWriteOnly }
 // Primary is a node's answer to the question where a namespace takes writes.
 type Primary struct {
 	Cluster string `json:"cluster"`
-	// InContact says that a leader of the namespace has answered the node within the last seconds. Writable
-	// says that the node also takes clients' writes.
+	// InContact says that a leader of the namespace has answered the node within the last seconds, and that
+	// no blocked port makes it step aside. Writable says that the node also takes clients' writes.
 	InContact bool `json:"in_contact"`
 	Writable  bool `json:"writable"`
 	// Generation and Sole are those of the cluster's last opening.

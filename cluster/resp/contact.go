@@ -36,6 +36,14 @@ type losses struct {
 type loss struct {
 	whole bool // all partitions of database 0 are lost
 	fresh bool // a partition was lost at the last sample
+	// unreached are the nodes that the lost partitions need, and whose gRPC ports don't answer.
+	unreached map[uint64]bool
+}
+
+// Blockage says that a node refuses commands of a namespace or its databases, because it can't forward them.
+type Blockage struct {
+	Whole bool     // all partitions of database 0 are lost, for whatever reason
+	Nodes []uint64 // whose gRPC ports don't answer, in ascending order
 }
 
 // Contact returns the server's Contact.
@@ -69,6 +77,7 @@ func (c *Contact) sample(tick int64) {
 				l := found.homes[ns.home()]
 				l.whole = l.whole || ns.Database == 0 && lost == ns.Partitions
 				l.fresh = l.fresh || !c.Lost(ns.Name, number)
+				l.addUnreached(c.needs(ns, number), down)
 				found.partitions[at], found.homes[ns.home()] = true, l
 			}
 		}
@@ -84,6 +93,44 @@ func (c *Contact) sample(tick int64) {
 			c.news.tell(partitionName{})
 		}
 	}
+}
+
+func (l *loss) addUnreached(needed []Node, down map[uint64]bool) {
+	if l.unreached == nil {
+		l.unreached = map[uint64]bool{}
+	}
+	for _, n := range needed {
+		if down[n.ID] {
+			l.unreached[n.ID] = true
+		}
+	}
+}
+
+// needs returns the nodes whose gRPC ports decide whether a partition's commands can be forwarded. There are none
+// while the partition lacks a leader, because no open port would help.
+func (c *Contact) needs(ns *Namespace, number int) []Node {
+	backend := c.srv.backend
+	leader, known := backend.Leader(ns, number)
+	switch exec := backend.Executor(ns, number); {
+	case !known || !ns.Forward || exec != nil && exec.LacksQuorum():
+		return nil
+	case exec != nil:
+		return []Node{leader}
+	}
+	return backend.Replicas(ns, number)
+}
+
+// Blockages returns the result of the last sample, by namespace.
+func (c *Contact) Blockages() map[string]Blockage {
+	all := map[string]Blockage{}
+	if l := c.losses.Load(); l != nil {
+		for home, lost := range l.homes {
+			if len(lost.unreached) > 0 {
+				all[home] = Blockage{Whole: lost.whole, Nodes: slices.Sorted(maps.Keys(lost.unreached))}
+			}
+		}
+	}
+	return all
 }
 
 // nextLoss returns a channel that is closed when another partition is lost.

@@ -358,6 +358,24 @@ groups:
           summary: "The {{ $labels.cause }} of node {{ $labels.node }} is slow: {{ $value | humanizeDuration }}, against {{ with printf `zankv_node_lag_usual_seconds{node=%q}` $labels.node | query }}{{ . | first | value | humanizeDuration }}{{ end }} on the other nodes"
           action: "placedriver ctl health says what to check, and whether the other nodes lead meanwhile."
 
+      - alert: ZanKVLeaderUnreachable
+        expr: max by (node, partition) (zankv_health_finding{code="leader-unreachable"}) > 0
+        for: 15s
+        labels:
+          severity: critical
+        annotations:
+          summary: "Node {{ $labels.node }} refuses commands of namespace {{ $labels.partition }}: it can't forward them to a leader"
+          action: "placedriver ctl health names both nodes and the gRPC port. Open that port in the firewalls between them."
+
+      - alert: ZanKVPortBlocked
+        expr: max by (node) (zankv_health_finding{code="port-blocked"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.node }} runs, but another node can't reach its gRPC or HTTP port"
+          action: "placedriver ctl health names both nodes and the port. Open that port in the firewalls between them."
+
       - alert: ZanKVLineCut
         expr: max by (node) (zankv_health_finding{code="line-cut"}) > 0
         for: 1m

@@ -20,6 +20,8 @@
 //  3. A node is ready as long as it can serve a part of each namespace that it holds. Otherwise the
 //     loss of one partition would make a load balancer that checks every node remove all of them,
 //     and the whole cluster would be unreachable. No finding of a driver makes a node unready.
+//     A node that can't forward commands is unready if another node serves everything, or if it
+//     serves nothing itself (Reach.StepsAside).
 //  4. Healthy means checked. A verdict names each node whose report is missing, malformed or from an
 //     older release, and isn't healthy then.
 //  5. A driver's finding ends on a node with the driver's next message, or expires. A node never

@@ -178,8 +178,11 @@ func (r *Report) finish() {
 }
 
 // ready returns false if the node as a whole doesn't work, or if it can't serve any partition of a
-// namespace that it holds.
+// namespace that it holds, or if it leaves its clients to other nodes.
 func ready(p *Picture, findings []Finding) bool {
+	if p.Reach.StepsAside {
+		return false
+	}
 	lost := make(map[string]bool)
 	for _, f := range findings {
 		switch f.Code {
@@ -205,7 +208,7 @@ func ready(p *Picture, findings []Finding) bool {
 // Why returns the reason why the node isn't ready.
 func (r *Report) Why() string {
 	for _, f := range r.Findings {
-		if !f.Told && (f.Code == Starting || f.Code == Stalled || f.Code == NoLeader) {
+		if !f.Told && (f.Code == Starting || f.Code == Stalled || f.Code == NoLeader || f.Code == LeaderUnreachable) {
 			return f.Reason
 		}
 	}

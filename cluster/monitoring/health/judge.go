@@ -55,6 +55,7 @@ func conditions(p *Picture) (all []Finding) {
 	all = append(all, p.Pace.conditions(p)...)
 	all = append(all, slowNode(p)...)
 	all = append(all, cutLines(p)...)
+	all = append(all, p.Reach.conditions(p)...)
 	all = append(all, displacedLeaders(p)...)
 	all = append(all, retentionCut(p)...)
 	all = append(all, logDamage(p)...)

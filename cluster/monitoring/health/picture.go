@@ -47,6 +47,7 @@ type Picture struct {
 	Verdict         slowness.Verdict
 	Cut             []uint64 // nodes that others reach, but this one doesn't
 	Displaced       []Displacement
+	Reach           Reach
 	// LogCutTo is the log's cap if a lack of space has cost it entries lately, or else 0.
 	LogCutTo uint64
 	// LogDamaged names the last file of the log in which damage was found, at LogDamagedAt.

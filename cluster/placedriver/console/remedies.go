@@ -58,6 +58,7 @@ var (
 	diskErrors = firstStep{"dmesg --level=err,warn", true}
 	diskSpace  = firstStep{"df -h /var/lib/zankv", true}
 	clock      = firstStep{"timedatectl", true}
+	firewall   = firstStep{"nft list ruleset", true}
 	listNodes  = firstStep{command: "placedriver ctl node list DRIVER"}
 	listSteps  = firstStep{command: "placedriver ctl steps list DRIVER"}
 	compare    = firstStep{command: "placedriver ctl partition compare PARTITION DRIVER"}
@@ -76,6 +77,7 @@ var remedies = map[health.Code]firstStep{
 	"starting": nodeLog, "replica-missing": nodeLog, "rebuild-stuck": nodeLog, "health-unreachable": nodeLog,
 	"apply-stuck": nodeLog, "engine-error": nodeLog, "client-memory": nodeLog, "node-slow": nodeLog,
 	"line-cut": nodeLog, "command-panic": nodeLog, "leader-displaced": showHealth,
+	"leader-unreachable": firewall, "port-blocked": firewall,
 	"stalled": diskLoad, "write-stopped": diskLoad, "disk-slow": diskLoad, "replica-behind": diskLoad,
 	"disk-reads": diskLoad, "disk-saturated": diskLoad,
 	"disk-hung": diskErrors, "replica-damaged": diskErrors, "replica-differs": diskErrors, "log-damaged": diskErrors,

@@ -17,6 +17,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/fitness"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
+	"github.com/zankv/zankv/cluster/datanode/internal/reach"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 	"github.com/zankv/zankv/cluster/engine"
 	"github.com/zankv/zankv/cluster/engine/iobudget"
@@ -64,6 +65,7 @@ type HealthOptions struct {
 	Scrubs  *admin.Scrubs
 	Clocks  *Clocks
 	Fitness *fitness.Meter
+	Reach   *reach.Checker
 	Feeds   *feedcache.Cache // may be nil
 	Panics  *panics.Recorder // may be nil
 
@@ -238,7 +240,7 @@ func (m *Health) Look(ctx context.Context) *health.Picture {
 	judged := m.o.Fitness.State()
 	p := &health.Picture{
 		Node: uint64(m.o.Self.ID), Now: time.Now(), Election: m.o.Raft.ElectionTimeout(), Disk: m.o.Space.Disk(),
-		Etcd: *m.etcd.Load(), Lag: judged.Lag, Verdict: judged.Verdict, Cut: judged.Cut,
+		Etcd: *m.etcd.Load(), Lag: judged.Lag, Verdict: judged.Verdict, Cut: judged.Cut, Reach: m.o.Reach.Look(),
 	}
 	p.Pace, p.LogCutTo, p.LogDisk = m.o.Latency.Now(), m.o.Space.LogCutTo(), m.o.Space.LogDisk()
 	log := m.o.Log.Stats()

@@ -9,8 +9,8 @@
 //
 // # Invariants
 //
-//  1. The master changes only if its node dies, is slow or is outside leader_dcs, or if its cluster closes.
-//     Without forwarding it follows the leader.
+//  1. The master changes only if its node dies, is slow, is outside leader_dcs or can't reach a leader, or if its
+//     cluster closes. Without forwarding it follows the leader.
 //  2. Nodes that reach each other name the same master. Some clients ask a random Sentinel every second, and
 //     drop their connections whenever the answer differs.
 //  3. A node that hears of a sole primary with a higher generation refuses writes at once, and until all

@@ -39,6 +39,8 @@ type Options struct {
 	Logger *slog.Logger
 	// Avoids is fitness.Meter.Avoids.
 	Avoids func(namespace string) bool
+	// StepsAside is reach.Checker.StepsAside.
+	StepsAside func(namespace string) bool
 	// Now is the system's clock, like time.Now.
 	Now func() time.Time
 
@@ -222,6 +224,8 @@ func (f *Finder) tell(w http.ResponseWriter, req *http.Request) {
 
 // answerOf returns the node's answer as far as a role decides it.
 func answerOf(o *Options, view *meta.View, ns *meta.Namespace, role nodeapi.Role, inContact bool) nodeapi.Primary {
+	// The role comes over HTTP, and commands go over gRPC. So a leader's answer doesn't prove that they arrive.
+	inContact = inContact && !o.StepsAside(ns.Name)
 	a := nodeapi.Primary{Cluster: o.ClusterID, InContact: inContact, Generation: role.Generation, Sole: role.Sole}
 	self := view.Nodes[o.ID]
 	if self != nil {
