@@ -22,6 +22,7 @@ func TestPackages(t *testing.T) {
 			docs + "/README.md",
 			docs + "/deployments/manual/three-machines.md",
 			docs + "/deployments/examples/config/node.json",
+			docs + "/deployments/examples/haproxy.cfg",
 			docs + "/deployments/alerts/zankv-cluster.rules.yml",
 			docs + "/deployments/dashboards/zankv.json",
 			docs + "/licenses/go/LICENSE",

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,7 +17,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cdc/base/testkit/freeport"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
 )
@@ -96,27 +93,6 @@ func startScene(t *testing.T) *scene {
 	s.awaitProgress(t.Context(), "the start", s.parts()) // Java takes minutes on a busy machine
 	t.Logf("failures at the start: %s", s.takeFailures())
 	return s
-}
-
-// startHAProxy starts HAProxy with the configuration of following.md, and returns its address.
-func startHAProxy(t *testing.T, clusters ...*processes.Cluster) string {
-	page, err := os.ReadFile("../../../deployments/manual/following.md")
-	must(t, "the manual", err)
-	ports, err := freeport.Find(1)
-	must(t, "a port", err)
-	address := "127.0.0.1:" + strconv.Itoa(ports[0])
-	_, config, _ := strings.Cut(string(page), "    listen shop\n")
-	config, _, _ = strings.Cut(config, "      server ")
-	config = "listen shop\n" + strings.NewReplacer(":6379", address, "/shop", "/default").Replace(config)
-	for _, c := range clusters {
-		for _, n := range c.Nodes {
-			config += fmt.Sprintf("server %s-%s %s port %d\n", c.ClusterID, n.Name, n.Bound("default"), n.Config.HTTPPort)
-		}
-	}
-	file := filepath.Join(t.TempDir(), "haproxy.cfg")
-	must(t, file, os.WriteFile(file, []byte(config), 0o600))
-	keepRunning(t, processes.New("haproxy", file+".log", "haproxy", "-db", "-f", file))
-	return address
 }
 
 // feed publishes numbers, and pushes them to the libraries' lists, until ctx ends. It repeats a number until
