@@ -164,7 +164,12 @@ func clusterMyID(who *session, r *command.Reply, _ [][]byte) {
 	r.BulkString(hexID(who.srv.opt.NodeID))
 }
 
-func clusterKeySlot(_ *session, r *command.Reply, args [][]byte) {
+// clusterKeySlot also answers in a standalone namespace, because the slot tells a key's partition.
+func clusterKeySlot(who *session, r *command.Reply, args [][]byte) {
+	if !who.hasSlots() {
+		r.Error(noClusterMode)
+		return
+	}
 	r.Int(int64(keySlot(args[2])))
 }
 

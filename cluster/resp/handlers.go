@@ -33,7 +33,7 @@ var (
 		"pubsub|channels": channelList(pubsub.Channel), "pubsub|shardchannels": channelList(pubsub.Shard), "pubsub|numpat": patternCount,
 		"pubsub|numsub": subscriberCounts(pubsub.Channel), "pubsub|shardnumsub": subscriberCounts(pubsub.Shard),
 		"cluster|slots": inCluster(clusterSlots), "cluster|shards": inCluster(clusterShards), "cluster|nodes": inCluster(clusterNodes),
-		"cluster|myid": inCluster(clusterMyID), "cluster|keyslot": inCluster(clusterKeySlot), "cluster|info": inCluster(clusterInfo),
+		"cluster|myid": inCluster(clusterMyID), "cluster|keyslot": clusterKeySlot, "cluster|info": inCluster(clusterInfo),
 		"cluster|replicas": inCluster(clusterReplicas), "cluster|slaves": inCluster(clusterReplicas),
 	}
 	transactionAnswers = map[string]func(tx *transaction, r *command.Reply){

@@ -105,11 +105,12 @@ func (s *session) reset() {
 	}
 }
 
-// clusterEnabled reports whether cluster clients can use the namespace. Its keys must be spread by
-// Redis's slots. Applications name their keys by the answer, so it is the same in all databases, used or not.
-func (s *session) clusterEnabled() bool {
-	return s.home != nil && s.home.Hash == store.HashCRC16 && !s.standalone()
-}
+// clusterEnabled reports whether cluster clients can use the namespace. Applications name their keys by the
+// answer, so it is the same in all databases, used or not.
+func (s *session) clusterEnabled() bool { return s.hasSlots() && !s.standalone() }
+
+// hasSlots reports whether the namespace's keys are spread by Redis's slots.
+func (s *session) hasSlots() bool { return s.home != nil && s.home.Hash == store.HashCRC16 }
 
 // standalone reports whether the client has to see a single Redis.
 func (s *session) standalone() bool {

@@ -123,7 +123,8 @@ func TestClusterCommandsInUnusedDatabases(t *testing.T) {
 			ask := func() (replies []string) {
 				for _, line := range []string{"INFO", "SLOTS", "NODES", "KEYSLOT k", "COUNTKEYSINSLOT 1"} {
 					got := do(strings.Fields("CLUSTER " + line)...)
-					if replies = append(replies, got); strings.HasPrefix(got, "ERR") != standalone {
+					refused := standalone && line != "KEYSLOT k"
+					if replies = append(replies, got); strings.HasPrefix(got, "ERR") != refused {
 						c.T.Errorf("standalone %v: CLUSTER %s is %q", standalone, line, got)
 					}
 				}
