@@ -100,7 +100,7 @@ func createNamespace(c *cli.Context, store *etcdmeta.Store, ns meta.Namespace) e
 	}
 	ns.AddEdit(newEdit(c, &ns, options))
 	created, err := admin.CreateNamespace(c.Context, store, admin.CreateOptions{
-		Namespace: ns, MinNodes: c.Int("min-nodes"), Wait: c.Duration("wait"),
+		Namespace: ns, MinNodes: c.Int("min-nodes"), Wait: c.Duration("wait"), ImplyStandalone: !c.IsSet("standalone"),
 	})
 	if err != nil {
 		return fmt.Errorf("create namespace %s: %w", ns.Name, err)

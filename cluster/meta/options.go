@@ -67,7 +67,8 @@ var Options = []Option{
 			"without it, each partition's part takes effect independently",
 		field: func(ns *Namespace) any { return &ns.RefuseCrossSlot }},
 	{Name: SharedStandalone, Flag: "standalone", field: func(ns *Namespace) any { return &ns.Standalone },
-		Usage: "refuse CLUSTER commands like a single Redis, except on cluster ports"},
+		Usage: "refuse CLUSTER commands like a single Redis, except on cluster ports; the default for a new " +
+			"namespace without such ports"},
 	{Name: "sdk_routing", Flag: "sdk-routing", field: func(ns *Namespace) any { return &ns.SDKRouting },
 		Usage: "let the original SDK send commands to the leaders; needs murmur3, and selects it for a new namespace"},
 	{Name: "sentinel_peers", Flag: "sentinel-peers", field: func(ns *Namespace) any { return &ns.SentinelPeers },

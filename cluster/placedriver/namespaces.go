@@ -41,7 +41,9 @@ func (l *leader) createNamespace(r *http.Request) (any, error) {
 	}
 	ns.Name = r.FormValue("namespace")
 	store := officeStore{l.office, l.opts.Meta}
-	created, err := admin.CreateNamespace(r.Context(), store, admin.CreateOptions{Namespace: ns, Wait: createWithin})
+	created, err := admin.CreateNamespace(r.Context(), store, admin.CreateOptions{
+		Namespace: ns, Wait: createWithin, ImplyStandalone: !r.Form.Has(meta.SharedStandalone),
+	})
 	if err != nil {
 		return nil, err
 	}

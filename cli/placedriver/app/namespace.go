@@ -68,7 +68,9 @@ func createNamespace(c *cli.Context, d *drivers, ns *meta.Namespace) error {
 		"replicator", strconv.Itoa(ns.Replicas))
 	defaults := meta.DefaultNamespace()
 	for i := range meta.Options {
-		if o := &meta.Options[i]; o.Text(ns) != o.Text(&defaults) || o.Fixed != "" && c.IsSet(o.Flag) {
+		o := &meta.Options[i]
+		implied := o.Fixed != "" || o.Name == meta.SharedStandalone // the driver may choose another default
+		if o.Text(ns) != o.Text(&defaults) || implied && c.IsSet(o.Flag) {
 			p.Set(o.Name, o.Text(ns))
 		}
 	}

@@ -24,6 +24,7 @@
 //	input_test.go      invalid input
 //	expiry_test.go     keys that expire
 //	namespace_test.go  zankv namespace create, and the effect of its settings
+//	standalone_test.go namespaces without cluster ports
 //	flush_test.go      FLUSHDB under load
 //	growth_test.go     each kind of client, while its namespace grows
 //	disk_test.go       a full disk and a failing fsync, which baddisk_test.go simulates

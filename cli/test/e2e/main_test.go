@@ -158,15 +158,19 @@ func namespace(t *testing.T, c *processes.Cluster, name string, flags ...string)
 		t.Fatal(err)
 	}
 	for _, n := range c.Nodes {
-		testkit.Await(t, "namespace "+name+" on "+n.Name, func() error {
-			conn := plain(t, n.Bound(name))
-			err := conn.Do(t.Context(), "DBSIZE").Err()
-			if err != nil && strings.HasPrefix(err.Error(), "NOAUTH") {
-				return nil
-			}
-			return err
-		})
+		awaitServed(t, n, name)
 	}
+}
+
+func awaitServed(t *testing.T, n *processes.Node, name string) {
+	t.Helper()
+	testkit.Await(t, "namespace "+name+" on "+n.Name, func() error {
+		err := plain(t, n.Bound(name)).Do(t.Context(), "DBSIZE").Err()
+		if err != nil && strings.HasPrefix(err.Error(), "NOAUTH") {
+			return nil
+		}
+		return err
+	})
 }
 
 func showLogs(t *testing.T, logs func() string) {

@@ -32,6 +32,8 @@ type CreateOptions struct {
 	// Wait bounds the time until the metadata store shows these nodes, but not the work after that.
 	// 0 means no limit besides ctx.
 	Wait time.Duration
+	// ImplyStandalone sets Namespace.Standalone if no node has a cluster port for the namespace.
+	ImplyStandalone bool
 }
 
 // CreateNamespace waits for enough suitable live nodes, places the namespace on the nodes that are
@@ -52,6 +54,10 @@ func CreateNamespace(ctx context.Context, s Store, o CreateOptions) (meta.Namesp
 			return ns, err
 		}
 	}
+	// Applications name their keys by the answers to CLUSTER. So the choice is stored, and doesn't follow the ports.
+	if o.ImplyStandalone && ns.PartitionHash == meta.HashCRC16 && !hasClusterPort(v, ns.Name) {
+		ns.Standalone = true
+	}
 	placements, err := placement.Initial(ns, candidates)
 	if err != nil {
 		return ns, err
@@ -66,6 +72,16 @@ func CreateNamespace(ctx context.Context, s Store, o CreateOptions) (meta.Namesp
 	}
 	Hasher{}.hash(&ns)
 	return s.CreateNamespace(ctx, ns, placements)
+}
+
+// hasClusterPort reports whether any node, live or not, has a cluster port for a namespace.
+func hasClusterPort(v *meta.View, namespace string) bool {
+	for _, n := range v.Nodes {
+		if n.ClusterPorts[namespace] != 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // knownFormat returns the newest format of events that every registered node knows. In a cluster that
