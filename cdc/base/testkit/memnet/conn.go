@@ -211,8 +211,8 @@ func (c *conn) PeerClosed() bool {
 	p.Lock()
 	defer p.Unlock()
 	_, next := p.arrivedLocked()
-	arrived := p.writerClosed && next.IsZero() && c.host.network.obstacle(c.dialer, c.listener) == nil
-	return arrived || p.broken || p.readerClosed
+	obstacle := c.host.network.obstacle(c.dialer, c.listener, c.listenerPort())
+	return p.writerClosed && next.IsZero() && obstacle == nil || p.broken || p.readerClosed
 }
 
 // CloseWrite lets the other end read EOF after the bytes that were written.
