@@ -49,6 +49,7 @@ func TestSentScriptStaysKnown(t *testing.T) {
 				do := connected(c, c.Nodes[0])
 				send := func() { do("EVAL", body, "1", c.Key(0, "k")) }
 				prelude(c, send)
+				do = connected(c, c.Nodes[0]) // a node closes its connections after a cut
 				send()
 				for p := range 2 {
 					handOver(c, p)
