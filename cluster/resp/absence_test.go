@@ -53,3 +53,20 @@ func TestStandstill(t *testing.T) {
 		})
 	}
 }
+
+// A read of a hung disk holds the connection's goroutine itself, so the write behind it is in no lane yet.
+func TestWriteBehindAHungRead(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		cl := newCluster(t, 1, nil, oneNamespace(1))
+		n, disk := cl.nodes[0], cl.parts[oneNamespace(1).Name][0].mu
+		gone := n.dial(NamespacePort)
+		disk.Lock()
+		gone.send(encode("GET", "order") + encode("SET", "order", "paid"))
+		time.Sleep(time.Second)
+		gone.nc.Close()
+		time.Sleep(time.Second)
+		disk.Unlock()
+		time.Sleep(time.Second)
+		n.dial(NamespacePort).want("$-1\r\n", "GET", "order")
+	})
+}

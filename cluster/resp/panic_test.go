@@ -131,7 +131,7 @@ func TestPanicWhileALaneIsDecoded(t *testing.T) {
 		k := &call{ns: ns}
 		k.Spec, k.Args = command.Lookup([]byte("sort")), [][]byte{[]byte("sort"), []byte("planted-bug")}
 		var ls lanes
-		ls.init(nodes[1].srv, false)
+		ls.init(nodes[1].srv, false, nil)
 		ls.add(k)
 		ls.run()
 		want := "-" + command.InternalError(forwardedCommand, false) + "\r\n"
