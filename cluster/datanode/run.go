@@ -28,7 +28,9 @@ func (n *Node) Run(asked context.Context) error {
 	defer context.AfterFunc(inner, func() { n.fail(context.Cause(inner)) })()
 	group.Go(func() error {
 		<-member.Done()
+		awaitDrained := n.primary.Drain.Begin(ctx)
 		n.handover.Leave(ctx)
+		awaitDrained()
 		stop()
 		return nil
 	})

@@ -237,3 +237,23 @@ func wantNoPortBlamed(nodes []*Node) {
 		}
 	}
 }
+
+func TestStoppingNodeDrainsItsLoadBalancer(t *testing.T) {
+	t.Parallel()
+	Run(t, Options{}, func(c *Cluster) {
+		const check = "/primary/" + Namespace + "?drain=true"
+		n := c.Leader(0)
+		c.Await("the check", func() error { return n.Call(http.MethodGet, check, nil) })
+		n.process.stop()
+		c.Sleep(1500 * time.Millisecond)
+		var refusal *Refusal
+		if err := n.Call(http.MethodGet, check, nil); !errors.As(err, &refusal) || refusal.Status != http.StatusNotFound {
+			t.Errorf("the check gets %v, want 404", err)
+		}
+		c.Must(n.Call(http.MethodGet, "/primary/"+Namespace, nil))
+		n.Must("INCR", "n")
+		if c.Sleep(time.Second); n.Running() {
+			t.Error("the node still runs")
+		}
+	})
+}

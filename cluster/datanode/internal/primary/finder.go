@@ -50,6 +50,7 @@ type Options struct {
 // Finder watches the namespaces of a node. Any goroutine may call its methods.
 type Finder struct {
 	Options
+	Drain     Drain
 	sentinels map[string]*sentinel.Server
 	roles     sync.Map // namespace → *knownRole
 	watches   sync.Map // namespace → *watch
@@ -194,7 +195,8 @@ func (f *Finder) adjust(ctx context.Context, group *sync.WaitGroup, stops map[in
 // Routes adds the route for load balancers and other nodes.
 func (f *Finder) Routes(mux *http.ServeMux) { mux.HandleFunc("GET /primary/{namespace}", f.tell) }
 
-// tell answers with status 200 if this node takes the namespace's writes, and otherwise with 503.
+// tell answers with status 200 if this node takes the namespace's writes, and otherwise with 503. With
+// drain=true, a stopping node answers 404 in place of 200. HAProxy then keeps its connections, but sends no new ones.
 func (f *Finder) tell(w http.ResponseWriter, req *http.Request) {
 	name := req.PathValue("namespace")
 	ns := f.Table.Lookup(name)
@@ -216,8 +218,10 @@ func (f *Finder) tell(w http.ResponseWriter, req *http.Request) {
 		}
 	}
 	status := http.StatusOK
-	if !answer.Writable {
+	if drains := req.URL.Query().Get("drain") == "true" && f.Drain.check(); !answer.Writable {
 		status = http.StatusServiceUnavailable
+	} else if drains {
+		status = http.StatusNotFound
 	}
 	nodeapi.ReplyStatus(w, status, answer)
 }
