@@ -35,7 +35,7 @@ func TestNamespacesWithoutClusterPorts(t *testing.T) {
 			wantSingleRedis(t, n.Bound(name), 0)
 			wantSingleRedis(t, n.Bound(name), 2)
 		}
-		if slots, err := plain(t, n.Bound("mixed")).ClusterSlots(bounded(t)).Result(); len(slots) == 0 {
+		if shards, err := plain(t, n.Bound("mixed")).ClusterShards(bounded(t)).Result(); len(shards) == 0 {
 			t.Errorf("%s has no slots for mixed: %v", n.Name, err)
 		}
 		// Without slots, go-redis's cluster client uses the address that it was given.
