@@ -221,6 +221,8 @@ func TestWriteWaitsOutALongElection(t *testing.T) {
 	Run(t, Options{Nodes: 4}, func(c *Cluster) {
 		sender, others := withoutReplica(c), c.Followers(0)
 		unsent := connected(c, sender)
+		// With its shorter log, this one can't be elected. Otherwise split votes could outlast any patience.
+		c.Network.Cut(c.Leader(0).machine, others[1].machine, true)
 		lost := loseAnswer(c, sender, "INCR", "lost")
 		c.Network.Cut(others[0].machine, others[1].machine, true)
 		c.Sleep(100 * time.Millisecond)
