@@ -70,3 +70,20 @@ func TestWriteBehindAHungRead(t *testing.T) {
 		n.dial(NamespacePort).want("$-1\r\n", "GET", "order")
 	})
 }
+
+// The second write has taken effect in another partition, which would make the first one run on a healthy node.
+func TestStandstillDropsAWriteInTheMiddle(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		ns := oneNamespace(2)
+		cl := newCluster(t, 2, nil, ns)
+		n, held := cl.nodes[0], cl.parts[ns.Name][ns.partition([]byte("a"))]
+		gone := n.dial(NamespacePort)
+		held.leader.Store(0)
+		gone.send(encode("SET", "a", "paid") + encode("SET", "b", "paid"))
+		time.Sleep(100 * time.Millisecond)
+		n.srv.absence.awake.Store(new(time.Now().Add(-longStandstill)))
+		held.leader.Store(1)
+		time.Sleep(time.Second)
+		n.dial(NamespacePort).want("*2\r\n$-1\r\n$4\r\npaid\r\n", "MGET", "a", "b")
+	})
+}

@@ -69,6 +69,9 @@ func (e *pipelineEnd) finish() {
 }
 
 func (e *pipelineEnd) drop(all []*lane) {
+	if e.client.stale() {
+		e.begun = 0 // after so long, a hole does less harm than a write on top of newer values
+	}
 	turns := map[uint64]bool{} // a command over several partitions counts once
 	for _, l := range all {
 		if l.settled {

@@ -79,7 +79,7 @@ func hungUp(fd int32) bool {
 	}
 }
 
-// sweepPresence looks whether the client of lanes that take long has left, and reports whether that is news. It also ends a
+// sweepPresence checks the client of slow lanes, and reports whether it has left since the last check. It also ends a
 // stale connection, unless its client only listens. Server.sweep calls it.
 func (c *conn) sweepPresence(now time.Time) (left bool) {
 	p, blocked := &c.presence, c.blocked.Load() != nil

@@ -88,12 +88,14 @@ func TestValuesThatAreOnlyReadArentLogged(t *testing.T) {
 		for _, commands := range append(largeReads, "HGET h data;SCRIPT LOAD return(1)") {
 			want, least := run(leader, commands)
 			if got, logged := run(follower, commands); got != want || logged > least+2048 {
-				c.T.Errorf("%s: got %.30q and logged %d bytes, but at the leader %.30q and %d", commands, got, logged, want, least)
+				c.T.Errorf("%s: got %.30q and logged %d bytes, but at the leader %.30q and %d",
+					commands, got, logged, want, least)
 			}
 		}
 		before := gauge(leader, "receipt_bytes_total")
 		run(follower, "GETDEL s")
-		if counted := gauge(leader, "receipt_bytes_total") - before; counted < len(sessionData) || counted > len(sessionData)+50 {
+		counted := gauge(leader, "receipt_bytes_total") - before
+		if counted < len(sessionData) || counted > len(sessionData)+50 {
 			c.T.Errorf("the receipt of %d bytes counts as %d", len(sessionData), counted)
 		}
 	})
@@ -282,7 +284,7 @@ func TestInterruptedCommandInPages(t *testing.T) {
 			t.Parallel()
 			Run(t, Options{Nodes: 4}, func(c *Cluster) {
 				leader, client := c.Leader(0), withoutReplica(c)
-				leader.Must("EVAL", "for i = 1, ARGV[1] do redis.call('XADD', 'x', i, 'f', 'v') end", "0", fmt.Sprint(entries))
+				leader.Must("EVAL", fmt.Sprintf("for i = 1, %d do redis.call('XADD', 'x', i, 'f', 'v') end", entries), "0")
 				if scene.local {
 					client = leader
 				}
