@@ -21,14 +21,14 @@ const (
 	healNoticed = 3 * time.Second
 )
 
-// absence notices that this node has stood still or is cut off. Any goroutine may call justBack and read the atomic
-// fields.
+// absence notices that this node has stood still or is cut off. Any goroutine may call back and justBack, and read
+// the atomic fields.
 type absence struct {
 	srv   *Server
 	awake atomic.Pointer[time.Time] // the last reading of the clock; nil unless run runs
-	mu    sync.Mutex                // held to change awake and the times below
-	// backUntil ends the time after a standstill in which sockets may hold old commands. The connections from before
-	// staleBefore are stale. Both are uptimes.
+	mu    sync.Mutex                // held to change awake and staleBefore
+	// backUntil ends the time after a start or a standstill in which sockets may hold old commands. The connections
+	// from before staleBefore are stale. Both are uptimes.
 	backUntil, staleBefore atomic.Int64
 	// cutOff means that the absence lasts. Stale connections stay open meanwhile, and get the usual errors.
 	cutOff      atomic.Bool
@@ -50,7 +50,10 @@ func gap(before, now time.Time) time.Duration {
 	return max(now.Sub(before), time.Duration(now.UnixNano()-before.UnixNano()))
 }
 
-// justBack reports whether a standstill has ended within the last second. It looks for one itself, because a
+// back notes that the node begins to read sockets in which commands may have waited.
+func (a *absence) back(now time.Time) { a.backUntil.Store(int64(a.srv.uptime(now) + longRound)) }
+
+// justBack reports whether the node has come back within the last second. It looks for a standstill itself, because a
 // connection's goroutine may run before that of run.
 func (a *absence) justBack(now time.Time) bool {
 	if awake := a.awake.Load(); awake != nil && gap(*awake, now) >= longRound {
@@ -70,7 +73,7 @@ func (a *absence) pulse() {
 	now := s.now()
 	stood := gap(*awake, now)
 	if stood >= longRound {
-		a.backUntil.Store(int64(s.uptime(now) + longRound))
+		a.back(now)
 	}
 	// Without other nodes, a client can't have written anywhere else.
 	if stood >= longStandstill && len(s.backend.Nodes()) > 1 {

@@ -2,10 +2,10 @@ package resp
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 )
 
 // A bubble's clock can't stand still for one node, so the test sets the node's last reading back.
@@ -21,21 +21,28 @@ func TestStandstill(t *testing.T) {
 		{1, time.Minute, true, false},
 	} {
 		testkit.Bubble(t, func(t *testing.T) {
-			n := newCluster(t, scene.nodes, nil, oneNamespace(1)).nodes[0]
-			idle, subscriber, gone := n.dial(NamespacePort), n.dial(NamespacePort), n.dial(NamespacePort)
+			network := memnet.New()
+			nodes, far := network.Host(), network.Host()
+			n := newClusterOn(t, nodes, scene.nodes, nil, oneNamespace(1)).nodes[0]
+			idle, subscriber, gone := n.dial(NamespacePort), n.dial(NamespacePort), dial(t, far, n.addr[NamespacePort])
 			subscriber.want(confirmed("subscribe", "news", 1), "subscribe", "news")
 			time.Sleep(time.Second + time.Millisecond)
 
-			n.srv.absence.mu.Lock() // holds the node until the commands and the close have both arrived
-			n.srv.absence.awake.Store(new(time.Now().Add(-scene.stood)))
+			far.Block(nodes, true) // keeps the commands in the socket
 			gone.send(encode("SET", "order", "paid") + encode("PUBLISH", "news", "late"))
 			gone.nc.Close()
-			n.srv.absence.mu.Unlock()
+			time.Sleep(time.Second)
+			n.srv.absence.awake.Store(new(time.Now().Add(-scene.stood)))
+			far.Block(nodes, false)
+			time.Sleep(time.Millisecond)
+			hasty := n.dial(NamespacePort)
+			hasty.send(encode("SET", "hasty", "1"))
+			hasty.nc.Close()
 			time.Sleep(2 * time.Second)
-			synctest.Wait()
 
 			fresh := n.dial(NamespacePort)
 			fresh.want(":1\r\n", "PUBLISH", "news", "fresh")
+			fresh.want("$1\r\n1\r\n", "GET", "hasty")
 			if dropped := n.srv.Stats().Abandoned; scene.drops {
 				fresh.want("$-1\r\n", "GET", "order")
 				subscriber.expect(message("message", "news", "fresh"))

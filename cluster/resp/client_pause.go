@@ -38,7 +38,7 @@ func (c *conn) hooks(spec *command.Spec, args [][]byte) (problem string) {
 		}
 		c.awaitHold(spec, args)
 		c.followUsers() // the client may have lost its rights meanwhile
-		if c.srv.now().Sub(began) >= longWait && c.presence.look() {
+		if c.srv.now().Sub(began) >= longWait && c.presence.look(0) {
 			c.srv.stats.abandoned.Add(1)
 			c.closing = true
 		}

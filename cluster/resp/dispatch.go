@@ -58,7 +58,7 @@ func (c *conn) command(args [][]byte) {
 		c.meter.timed(spec, args, c.replies.last(), c.replies.failed)
 		// A read of a hung disk has held the writes behind it. A client that is slow to take a reply holds them itself.
 		if c.meter.took >= longRound && c.srv.tick.Load()-c.out.stalled.Load() > 1 {
-			c.presence.look()
+			c.presence.look(0)
 		}
 	}
 	c.replies.endCommand()

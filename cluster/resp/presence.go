@@ -32,20 +32,26 @@ type presence struct {
 // Left implements command.Sender.
 func (p *presence) Left() bool { return p.left.Load() }
 
-// look asks the kernel whether the client has left. Call it only after a long hold.
-func (p *presence) look() (left bool) {
-	if !p.Left() && peerClosed(p.nc) {
+// look asks the kernel whether the client has closed the connection, and has sent nothing for so long.
+func (p *presence) look(silent time.Duration) (left bool) {
+	if p.Left() {
+		return true
+	}
+	if closed, since := peerClosed(p.nc); closed && since >= silent {
 		p.left.Store(true)
 	}
 	return p.Left()
 }
 
-// check is look if the running lanes have been held for so long, or if commands may have waited in the socket through
-// a standstill. So the usual path needs no system call.
+// check calls look if the running lanes have been held for so long, or if commands may have waited in the socket. So
+// the usual path needs no system call.
 func (p *presence) check(now time.Time, long time.Duration) (left bool) {
-	since := time.Duration(p.since.Load())
-	if p.srv.absence.justBack(now) || since != 0 && p.srv.uptime(now)-since >= long {
-		return p.look()
+	back := p.srv.absence.justBack(now)
+	switch since := time.Duration(p.since.Load()); {
+	case since != 0 && p.srv.uptime(now)-since >= long:
+		return p.look(0)
+	case back:
+		return p.look(longWait) // a command that has only just come wasn't held
 	}
 	return p.Left()
 }
@@ -54,29 +60,24 @@ func (p *presence) check(now time.Time, long time.Duration) (left bool) {
 func (p *presence) stale() bool { return int64(p.opened) < p.srv.absence.staleBefore.Load() }
 
 // peerClosed reports whether the other end has closed a connection or its sending side, even behind unread bytes.
-func peerClosed(nc net.Conn) (closed bool) {
+// silent is the time since its last bytes arrived.
+func peerClosed(nc net.Conn) (closed bool, silent time.Duration) {
 	switch c := nc.(type) {
 	case interface{ NetConn() net.Conn }:
 		return peerClosed(c.NetConn())
-	case interface{ PeerClosed() bool }:
+	case interface{ PeerClosed() (bool, time.Duration) }:
 		return c.PeerClosed()
 	case syscall.Conn:
-		raw, err := c.SyscallConn()
-		if err == nil {
-			err = raw.Control(func(fd uintptr) { closed = hungUp(int32(fd)) })
-		}
-		return closed || err != nil // this end is closed
-	}
-	return false
-}
-
-func hungUp(fd int32) bool {
-	for {
-		n, err := unix.Poll([]unix.PollFd{{Fd: fd, Events: unix.POLLRDHUP}}, 0)
-		if err != unix.EINTR {
-			return n > 0
+		if raw, err := c.SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { // it fails only if this end is closed
+				if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+					closed = info.State != unix.BPF_TCP_ESTABLISHED // BPF has the kernel's numbers
+					silent = time.Duration(info.Last_data_recv) * time.Millisecond
+				}
+			})
 		}
 	}
+	return closed, silent
 }
 
 // sweepPresence checks the client of slow lanes, and reports whether it has left since the last check. It also ends a

@@ -144,6 +144,7 @@ func (s *Server) Serve(ln net.Listener, kind PortKind, namespace string) error {
 		return ln.Close()
 	}
 	defer s.unlisten(ln)
+	s.absence.back(s.now()) // the port has been open while the node started
 	for {
 		nc, err := ln.Accept()
 		switch {

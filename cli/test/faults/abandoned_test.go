@@ -102,6 +102,27 @@ func abandonAt(c *Cluster, sick *Node, fault func(*Node, bool), lasts time.Durat
 	c.Must(steady.pipe("3", []string{"LLEN", "jobs"}))
 }
 
+// A node's ports are open while it reads its log.
+func TestStartingNodeRunsNothingAbandoned(t *testing.T) {
+	Run(t, Options{}, func(c *Cluster) {
+		n, healthy := c.Followers(0)[0], c.Leader(0)
+		n.Kill()
+		n.Disk.Hang(Log)
+		n.Start()
+		c.Sleep(time.Second)
+		conn := dialled(n)
+		post(c, conn, "SET order paid")
+		c.Sleep(time.Second)
+		conn.Close()
+		healthy.Must("SET", "order", "shipped")
+		n.Disk.Thaw()
+		c.Await("the node's return", c.Settled)
+		if wantStored(n, "shipped", "GET", "order"); abandoned(n) != 1 {
+			c.T.Errorf("%d commands count as dropped, want 1", abandoned(n))
+		}
+	})
+}
+
 func TestHeldWritesOfClosedConnectionsDontStart(t *testing.T) {
 	// Each hold returns the client's node.
 	for name, hold := range map[string]func(c *Cluster) *Node{

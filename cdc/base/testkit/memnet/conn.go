@@ -39,6 +39,7 @@ type pipe struct {
 	underWay                    []packet // the end of unread, oldest first
 	writerClosed, readerClosed  bool
 	refusesFrom                 time.Time // when the reader's close reaches the writer
+	wrote                       time.Time // when the last bytes were written
 	broken                      bool
 	writing                     bool // a Write waits for room; others must not get between its bytes
 	readDeadline, writeDeadline time.Time
@@ -52,7 +53,9 @@ type packet struct {
 }
 
 func (p *pipe) sendLocked(b []byte, delay time.Duration) {
-	p.unread.Write(b)
+	if p.unread.Write(b); len(b) > 0 {
+		p.wrote = time.Now()
+	}
 	if delay > 0 || len(p.underWay) > 0 {
 		p.underWay = append(p.underWay, packet{len(b), time.Now().Add(delay)})
 	}
@@ -205,14 +208,14 @@ func (c *conn) Write(b []byte) (written int, err error) {
 	}
 }
 
-// PeerClosed reports whether the other end's close has arrived, as POLLRDHUP does.
-func (c *conn) PeerClosed() bool {
+// PeerClosed reports whether the other end's close has arrived, and how long ago that end wrote last, like TCP_INFO.
+func (c *conn) PeerClosed() (closed bool, silent time.Duration) {
 	p := c.in
 	p.Lock()
 	defer p.Unlock()
 	_, next := p.arrivedLocked()
 	obstacle := c.host.network.obstacle(c.dialer, c.listener, c.listenerPort())
-	return p.writerClosed && next.IsZero() && obstacle == nil || p.broken || p.readerClosed
+	return p.writerClosed && next.IsZero() && obstacle == nil || p.broken, time.Since(p.wrote)
 }
 
 // CloseWrite lets the other end read EOF after the bytes that were written.
