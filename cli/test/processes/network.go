@@ -127,6 +127,9 @@ func (n *Network) Cut(host int) error { return ip("link set " + n.hosts[host].ca
 // Inside returns the words to put before the command line of a program that is to run on a host.
 func (n *Network) Inside(host int) []string { return n.hosts[host].wrapper() }
 
+// Address returns a host's IP address.
+func (n *Network) Address(host int) string { return n.hosts[host].address }
+
 // Mute lets a host receive and not send.
 func (n *Network) Mute(host int) error { return n.hosts[host].ip("route replace blackhole " + Subnet) }
 
