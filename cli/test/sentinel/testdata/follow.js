@@ -4,9 +4,10 @@
 const { setTimeout: sleep } = require('node:timers/promises')
 
 const library = process.argv[3]
-const sentinels = process.env.SENTINELS.split(',').map((address) => address.split(':'))
+const parse = (list) => list?.split(',').map((address) => address.split(':'))
   .map(([host, port]) => ({ host, port: Number(port) }))
-const connection = { sentinels, name: 'default' }
+const sentinels = parse(process.env.SENTINELS)
+const connection = sentinels ? { sentinels, name: 'default' } : parse(process.env.ADDRESS)[0]
 const say = (...words) => console.log(library, ...words)
 const failed = (role) => (err) => say('failed', `${role}:`, err.message ?? err)
 

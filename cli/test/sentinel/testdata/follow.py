@@ -3,6 +3,7 @@ import asyncio
 import functools
 import itertools
 import os
+import re
 import sys
 import threading
 import time
@@ -10,8 +11,10 @@ import time
 import redis
 
 ROLES, LIBRARY = sys.argv[1].split(","), sys.argv[2]
-SENTINELS = [(host, int(port)) for host, port in (a.split(":") for a in os.environ["SENTINELS"].split(","))]
+ADDRESS = os.environ.get("ADDRESS")
+SENTINELS = [(host, int(port)) for host, port in re.findall(r"([^,]+):(\d+)", os.environ.get("SENTINELS", ""))]
 PAUSE = 0.25
+STATES = 4  # of an order; the test has the same number
 
 
 def say(*words):
@@ -57,6 +60,35 @@ def run_library(client):
     write(lambda n: client.incr(f"{LIBRARY}:{n}"))
 
 
+def run_orders():
+    if ADDRESS:
+        host, port = ADDRESS.split(":")
+        client = redis.Redis(host, int(port))
+    else:
+        client = redis.Sentinel(SENTINELS).master_for("default")
+    orders = itertools.count()
+
+    def advance(order, state):
+        try:
+            client.set(f"order:{order}", state)
+        except redis.RedisError as err:
+            say("failed", "writer:", type(err).__name__, err)
+            return False
+        say("writer", order * STATES + state)
+        return True
+
+    def work():
+        for order in orders:
+            state = 0
+            while state < STATES:
+                if advance(order, state):
+                    state += 1
+                time.sleep(PAUSE)
+
+    for _ in range(12):
+        threading.Thread(target=work).start()
+
+
 async def run_asyncio():
     from redis.asyncio import Sentinel
 
@@ -79,11 +111,14 @@ async def run_asyncio():
     await asyncio.gather(*map(repeat_async, ("writer", "subscriber", "consumer"), (increment, subscribe, consume)))
 
 
-def run_celery():
+def run_celery(*options):
     from celery import Celery
 
-    app = Celery(broker=";".join(f"sentinel://{host}:{port}" for host, port in SENTINELS))
-    app.conf.broker_transport_options = {"master_name": "default"}
+    if ADDRESS:
+        app = Celery(broker="redis://" + ADDRESS)
+    else:
+        app = Celery(broker=";".join(f"sentinel://{host}:{port}" for host, port in SENTINELS))
+        app.conf.broker_transport_options = {"master_name": "default"}
 
     @app.task(name="report")
     def report(n):
@@ -91,7 +126,7 @@ def run_celery():
 
     if ROLES == ["writer"]:
         write(report.delay)
-    app.worker_main(["--quiet", "worker", "--pool", "solo"])
+    app.worker_main(["--quiet", "worker", *options])
 
 
 def run_rq():
@@ -130,7 +165,9 @@ def run_arq():
     "redis-py": lambda: run_library(redis.Sentinel(SENTINELS).master_for("default")),
     "redis-py-asyncio": lambda: asyncio.run(run_asyncio()),
     "HAProxy": lambda: run_library(redis.Redis.from_url("redis://" + os.environ["HAPROXY"])),
-    "Celery": run_celery,
+    "orders": run_orders,
+    "Celery": lambda: run_celery("--pool", "solo"),
+    "Celery-prefork": run_celery,
     "rq": run_rq,
     "arq": run_arq,
 }[LIBRARY]()
