@@ -118,14 +118,21 @@ func (s *scene) feed(ctx context.Context, sentinels []string) {
 }
 
 // agreedMaster returns the master, if all Sentinels of the clusters name the same one.
-func agreedMaster(ctx context.Context, clusters ...*processes.Cluster) (master string, err error) {
-	var named []string
+func agreedMaster(ctx context.Context, clusters ...*processes.Cluster) (string, error) {
+	var sentinels []string
 	for _, c := range clusters {
-		for _, address := range c.Sentinels() {
-			client := redis.NewSentinelClient(&redis.Options{Addr: address})
-			answer, failure := client.GetMasterAddrByName(ctx, "default").Result()
-			named, err = append(named, strings.Join(answer, ":")), errors.Join(err, failure, client.Close())
-		}
+		sentinels = append(sentinels, c.Sentinels()...)
+	}
+	return agreedMasterAt(ctx, sentinels)
+}
+
+// agreedMasterAt is agreedMaster for the Sentinels at these addresses.
+func agreedMasterAt(ctx context.Context, sentinels []string) (master string, err error) {
+	var named []string
+	for _, address := range sentinels {
+		client := redis.NewSentinelClient(&redis.Options{Addr: address})
+		answer, failure := client.GetMasterAddrByName(ctx, "default").Result()
+		named, err = append(named, strings.Join(answer, ":")), errors.Join(err, failure, client.Close())
 	}
 	if err == nil && slices.Min(named) != slices.Max(named) {
 		err = fmt.Errorf("the Sentinels name %v", named)

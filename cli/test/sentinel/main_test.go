@@ -35,11 +35,16 @@ func (quiet) Printf(context.Context, string, ...any) {}
 // startCluster starts three nodes with Sentinel ports, and a namespace of one partition.
 func startCluster(t *testing.T, id string) *processes.Cluster {
 	t.Helper()
-	c, err := processes.Start(bounded(t), processes.Options{
-		Binaries: built, Dir: t.TempDir(), ClusterID: id, Namespace: "default",
-		Nodes: 3, Partitions: 1, Replicas: 3, Drivers: 1, Sentinel: true,
-	})
-	must(t, id, err)
+	return startClusterWith(t, processes.Options{ClusterID: id})
+}
+
+// startClusterWith is startCluster with further options.
+func startClusterWith(t *testing.T, o processes.Options) *processes.Cluster {
+	t.Helper()
+	o.Binaries, o.Dir, o.Namespace = built, t.TempDir(), "default"
+	o.Nodes, o.Partitions, o.Replicas, o.Drivers, o.Sentinel = 3, 1, 3, 1, true
+	c, err := processes.Start(bounded(t), o)
+	must(t, "the cluster", err)
 	t.Cleanup(c.Kill)
 	showLogs(t, c.Logs)
 	return c

@@ -25,6 +25,9 @@ const (
 	pace = 250 * time.Millisecond
 )
 
+// exit is the failure of a program that has ended.
+const exit = "exited"
+
 // jobQueues have a writer and a consumer. All other libraries have the three roles.
 var jobQueues = []string{"asynq", "BullMQ", "Celery", "rq", "arq", "Sidekiq"}
 
@@ -34,6 +37,8 @@ type part struct{ library, role string }
 // programs are the running programs, and what they have printed.
 type programs struct {
 	t         *testing.T
+	env       []string
+	home, dir string // of the installed clients, and of the logs
 	running   []*processes.Process
 	libraries []string
 
@@ -42,25 +47,39 @@ type programs struct {
 	failures map[string][]string // by library, since the last takeFailures
 }
 
-func startPrograms(t *testing.T, env ...string) *programs {
+// newPrograms returns an empty set of programs, which get env.
+func newPrograms(t *testing.T, env ...string) *programs {
 	home, err := processes.InstalledClients(t.Context())
 	must(t, "the clients", err)
-	all := &programs{
-		t: t, read: map[*processes.Process]int{}, numbers: map[part][]int{}, failures: map[string][]string{},
+	return &programs{
+		t: t, env: env, home: home, dir: t.TempDir(),
+		read: map[*processes.Process]int{}, numbers: map[part][]int{}, failures: map[string][]string{},
 	}
-	dir := t.TempDir()
-	start := func(program []string, roles string, libraries ...string) {
-		name := strings.Join(libraries, ",")
-		line := slices.Concat(env, program, []string{roles}, libraries)
-		p := processes.New(name, filepath.Join(dir, name+"-"+roles), "env", line...)
-		keepRunning(t, p)
-		all.running, all.libraries = append(all.running, p), append(all.libraries, libraries...)
-	}
+}
+
+func (all *programs) python() []string {
+	return []string{"PYTHONPATH=" + filepath.Join(all.home, "python"), "python3", "-B", "testdata/follow.py"}
+}
+
+func (all *programs) node() []string {
+	return []string{"NODE_PATH=" + filepath.Join(all.home, "node", "node_modules"), "node", "testdata/follow.js"}
+}
+
+func (all *programs) start(program []string, roles string, libraries ...string) {
+	name := strings.Join(libraries, ",")
+	line := slices.Concat(all.env, program, []string{roles}, libraries)
+	p := processes.New(name, filepath.Join(all.dir, name+"-"+roles), "env", line...)
+	keepRunning(all.t, p)
+	all.running, all.libraries = append(all.running, p), append(all.libraries, libraries...)
+}
+
+// startPrograms starts every library.
+func startPrograms(t *testing.T, env ...string) *programs {
+	all := newPrograms(t, env...)
 	const together = writer + "," + subscriber + "," + consumer
-	python := []string{"PYTHONPATH=" + filepath.Join(home, "python"), "python3", "-B", "testdata/follow.py"}
-	node := []string{"NODE_PATH=" + filepath.Join(home, "node", "node_modules"), "node", "testdata/follow.js"}
+	start, python, node := all.start, all.python(), all.node()
 	golang, ruby := []string{os.Args[0], followArg}, []string{"ruby", "testdata/follow.rb"}
-	start(append(processes.JavaLine(home), "testdata/Follow.java"), together, "Jedis", "Lettuce", "Redisson")
+	start(append(processes.JavaLine(all.home), "testdata/Follow.java"), together, "Jedis", "Lettuce", "Redisson")
 	for library, program := range map[string][]string{
 		"go-redis": golang, "rueidis": golang, "asynq": golang, "ioredis": node, "node-redis": node, "BullMQ": node,
 		"redis-py": python, "redis-py-asyncio": python, "HAProxy": python,
@@ -107,7 +126,7 @@ func (all *programs) tend() {
 			}
 		}
 		if exited {
-			all.failures[p.Name] = append(all.failures[p.Name], "exited")
+			all.failures[p.Name] = append(all.failures[p.Name], exit)
 			all.t.Logf("%s has exited: %q", p.Name, out[max(0, len(out)-200):])
 			must(all.t, p.Name, p.Start())
 		}
