@@ -99,7 +99,8 @@ func (m *machines) startRedis(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "redis.conf") // Sentinel's changes go there, and outlast a restart
 		settings += "protected-mode no\ndir " + filepath.Dir(file) + "\n"
 		must(t, file, os.WriteFile(file, []byte(settings), 0o600))
-		p := processes.New(fmt.Sprint("redis", machine, args), file+".log", "redis-server", append([]string{file}, args...)...)
+		name := fmt.Sprint("redis", machine, args)
+		p := processes.New(name, file+".log", "redis-server", append([]string{file}, args...)...)
 		p.Wrapper = m.network.Inside(machine)
 		keepRunning(t, p)
 		return p
