@@ -28,7 +28,7 @@ func (n *Node) Run(asked context.Context) error {
 	defer context.AfterFunc(inner, func() { n.fail(context.Cause(inner)) })()
 	group.Go(func() error {
 		<-member.Done()
-		awaitDrained := n.primary.Drain.Begin(ctx)
+		awaitDrained := n.primary.BeginStop(ctx)
 		n.handover.Leave(ctx)
 		awaitDrained()
 		stop()

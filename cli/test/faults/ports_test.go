@@ -257,3 +257,24 @@ func TestStoppingNodeDrainsItsLoadBalancer(t *testing.T) {
 		}
 	})
 }
+
+// A client whose connection the stop closes asks a Sentinel at once.
+func TestSentinelsNameAnotherMasterBeforeAStop(t *testing.T) {
+	t.Parallel()
+	Run(t, Options{Node: withSentinel}, func(c *Cluster) {
+		c.Sleep(time.Second)
+		old, err := masterAt(c.Nodes[0])
+		c.Must(err)
+		old.process.stop()
+		c.Sleep(900 * time.Millisecond)
+		for _, n := range c.Nodes {
+			if master, err := masterAt(n); err != nil || master == old {
+				t.Errorf("%s names %v: %v", n, master, err)
+			}
+		}
+		old.Must("INCR", "n")
+		if c.Sleep(time.Second); old.Running() {
+			t.Error("the node still runs")
+		}
+	})
+}

@@ -45,12 +45,12 @@ type Options struct {
 	Now func() time.Time
 
 	started chan struct{} // closed when the watches from the node's start have asked their peers
+	drain   *drain
 }
 
 // Finder watches the namespaces of a node. Any goroutine may call its methods.
 type Finder struct {
 	Options
-	Drain     Drain
 	sentinels map[string]*sentinel.Server
 	roles     sync.Map // namespace → *knownRole
 	watches   sync.Map // namespace → *watch
@@ -58,7 +58,7 @@ type Finder struct {
 
 // New returns a Finder.
 func New(o Options) *Finder {
-	o.started = make(chan struct{})
+	o.started, o.drain = make(chan struct{}), new(drain)
 	f := &Finder{Options: o, sentinels: map[string]*sentinel.Server{}}
 	for name := range o.Ports {
 		f.sentinels[name] = sentinel.New(sentinel.Options{
@@ -218,7 +218,7 @@ func (f *Finder) tell(w http.ResponseWriter, req *http.Request) {
 		}
 	}
 	status := http.StatusOK
-	if drains := req.URL.Query().Get("drain") == "true" && f.Drain.check(); !answer.Writable {
+	if drains := req.URL.Query().Get("drain") == "true" && f.drain.check(); !answer.Writable {
 		status = http.StatusServiceUnavailable
 	} else if drains {
 		status = http.StatusNotFound
@@ -235,7 +235,7 @@ func answerOf(o *Options, view *meta.View, ns *meta.Namespace, role nodeapi.Role
 	if self != nil {
 		a.Sentinel = portOf(self, self.SentinelPorts[ns.Name])
 	}
-	a.Avoid = o.Avoids(ns.Name)
+	a.Avoid = o.Avoids(ns.Name) || o.drain.stopping.Load()
 	a.Writable = inContact && !role.SyncerWriteOnly && !ns.Deleted() && (self == nil || self.Role == "")
 	return a
 }
