@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,7 +12,9 @@ import (
 
 // A quota that blocks the writes of a round is seen at once, and causes no repeats.
 func TestQuotaWithinARound(t *testing.T) {
-	for _, delay := range []time.Duration{requestTimeout + time.Second, 2 * patience} {
+	// A slow round looks for a new leader each second. It ends between two of these looks, so that its connection is
+	// the next one in the pool.
+	for _, delay := range []time.Duration{requestTimeout + 1250*time.Millisecond, 2 * patience} {
 		synctest.Test(t, func(t *testing.T) {
 			sc := &script{codes: []kafkago.Error{0}, throttle: delay, mutes: true}
 			s := sc.stream()
@@ -33,8 +34,11 @@ func TestQuotaWithinARound(t *testing.T) {
 				}
 			case err != nil || s.meter.Retries.Load() != 0:
 				t.Errorf("%v: got %v after %d retries", delay, err, s.meter.Retries.Load())
-			case !slices.ContainsFunc(s.sink.cluster.mu.idle["scripted:1"], func(c *conn) bool { return !c.reusable() }):
-				t.Error("another partition would wait on the throttled connection")
+			default:
+				began := time.Now()
+				if _, err := s.sink.cluster.lookUp(t.Context(), s.topic); err != nil || time.Since(began) > 0 {
+					t.Errorf("the next request waited %v on the throttled connection: %v", time.Since(began), err)
+				}
 			}
 		})
 	}
