@@ -231,17 +231,17 @@ func (r *decider) begin() {
 	r.expireAt, r.expiryVersion = st.ExpireAt, st.ExpiryVersion
 }
 
-// ended reports whether the stored key had already expired and been removed where the mutation was
-// made. A cluster that makes a key from nothing stores the time up to which it knew all changes of
-// the others, as an expiry version without a cluster. If everything stored here is older than that,
-// and so is the key's end, the origin had the same content, and no EXPIRE that prolongs it can
-// still come. The key just hasn't been removed here yet.
+// ended reports whether the stored key has expired, and was already gone where the mutation was made. A cluster that
+// makes a key from nothing stores the time up to which it knew all changes of the others, as an expiry version without
+// a cluster. If everything stored here is older than that, the origin had the same content, and has removed it: because
+// it expired, or by a DEL that only a full sync has told of. That sync has left the row to its expiry.
 func ended(st *Stored, m *event.Mutation) bool {
 	bound := m.ExpiryVersion
-	if !st.Exists || bound.Cluster != 0 || bound.Time == 0 || st.ExpireAt == 0 || st.ExpireAt > bound.Time/int64(time.Millisecond) {
+	if !st.Exists || bound.Cluster != 0 || bound.Time == 0 || st.ExpireAt == 0 {
 		return false
 	}
-	return max(st.Version.Time, st.Floor.Time, st.ExpiryVersion.Time) <= bound.Time
+	return st.ExpireAt <= max(bound.Time, m.Version.Time)/int64(time.Millisecond) &&
+		max(st.Version.Time, st.Floor.Time, st.ExpiryVersion.Time) <= bound.Time
 }
 
 // end removes the stored key as expired.

@@ -20,7 +20,8 @@ func TestEnded(t *testing.T) {
 		ends  bool
 	}{
 		"all before":            {event.Version{Time: ns(20)}, func(*event.Meta) {}, true},
-		"the end is later":      {event.Version{Time: ns(20) - 1}, func(*event.Meta) {}, false},
+		"deleted before it":     {event.Version{Time: ns(15)}, func(*event.Meta) {}, true},
+		"the end is later":      {event.Version{Time: ns(20)}, func(m *event.Meta) { m.ExpireAt = 41 }, false},
 		"content is later":      {event.Version{Time: ns(20)}, func(m *event.Meta) { m.Version = v(21) }, false},
 		"its floor is later":    {event.Version{Time: ns(20)}, func(m *event.Meta) { m.Floor = v(21) }, false},
 		"its expiry is later":   {event.Version{Time: ns(20)}, func(m *event.Meta) { m.ExpiryVersion = v(21) }, false},

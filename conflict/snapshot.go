@@ -1,10 +1,6 @@
 package conflict
 
-import (
-	"time"
-
-	"github.com/zankv/zankv/cdc/event"
-)
+import "github.com/zankv/zankv/cdc/event"
 
 // SnapshotMerger applies another cluster's snapshot to this cluster, key by key, from its rows
 // (cluster/store, FullRows). Decide handles changes, but a snapshot has states, which don't say
@@ -52,6 +48,8 @@ type SnapshotMerger struct {
 	Told bool
 	// Base is the version of removals: the snapshot's cluster and its clock at the snapshot.
 	Base event.Version
+	// ExpiredUntil is the time (ms) up to which this cluster removes expired keys, or 0.
+	ExpiredUntil int64
 
 	// Emit has the mutations to make here, like Decision.Emit. The SnapshotMerger owns them.
 	Emit []event.Mutation
@@ -61,6 +59,12 @@ type SnapshotMerger struct {
 	key  []byte
 	head event.Meta // the snapshot's registers for the key
 	st   *Stored
+	// known: the writes of those registers have been here.
+	known bool
+	// void: the snapshot's rows of the key don't count.
+	void bool
+	// spared: stored content that the snapshot lacks stays, even if it is an ancestor.
+	spared bool
 	// The decided registers of the key as a whole.
 	floor, version, expiryVersion event.Version
 	expireAt                      int64
@@ -162,28 +166,13 @@ func (t *SnapshotMerger) behind(v event.Version) bool { return t.Told && t.had(v
 
 // forgotten reports whether a missing key must have been deleted here, with a tombstone that the
 // watermark has removed. That is so if all changes that its writers made up to then have come here.
-// The snapshot's cluster doesn't know of the deletion, or it wouldn't have the key. A key that may
-// have expired doesn't count.
+// The snapshot's cluster doesn't know of the deletion, or it wouldn't have the key.
 func (t *SnapshotMerger) forgotten() bool {
 	st, head := t.st, &t.head
-	if st.Exists || head.Type == event.TypeNone || t.mayHaveExpired() || !st.Version.IsZero() || !st.Floor.IsZero() || st.ExpiryVersion.Cluster != 0 {
+	if st.Exists || head.Type == event.TypeNone || !st.Version.IsZero() || !st.Floor.IsZero() || st.ExpiryVersion.Cluster != 0 {
 		return false
 	}
-	for _, v := range [...]event.Version{head.Version, head.Floor, authored(head.ExpiryVersion)} {
-		if v.IsZero() {
-			continue
-		}
-		if v.Time > t.Env.Watermark || !t.had(v) {
-			return false
-		}
-	}
-	return true
-}
-
-// mayHaveExpired reports whether the snapshot's key may have been removed here because it expired.
-// That happens only when the watermark is past the expiry.
-func (t *SnapshotMerger) mayHaveExpired() bool {
-	return t.head.ExpireAt != 0 && t.head.ExpireAt <= t.Env.Watermark/int64(time.Millisecond)
+	return t.known && max(head.Version.Time, head.Floor.Time, authored(head.ExpiryVersion).Time) <= t.Env.Watermark
 }
 
 // Found has the findings about a key that Resume needs to continue it. The numbers are on disk: never
@@ -222,7 +211,8 @@ func (t *SnapshotMerger) Stuck() bool { return t.stuck }
 func (t *SnapshotMerger) Resume(key []byte, st *Stored, head event.Meta, found Found) {
 	t.reset()
 	t.kept, t.stuck, t.apart, t.fresh = found&foundKept != 0, found&foundStuck != 0, found&foundApart != 0, found&foundFresh != 0
-	t.key, t.head, t.st, t.origin = key, head, st, t.Env.Origin
+	t.key, t.st, t.origin = key, st, t.Env.Origin
+	t.meetHead(head)
 	t.spans, t.bytes, t.resumed = 0, 0, true
 	if t.snapshotLacksKey() {
 		t.concurrentFloor = event.Version{}
@@ -230,7 +220,7 @@ func (t *SnapshotMerger) Resume(key []byte, st *Stored, head event.Meta, found F
 	} else {
 		t.decideHead()
 	}
-	if !t.stuck && st.Exists && single(st.Type) && st.Type != head.Type && t.Ancestor(st.Version) {
+	if !t.stuck && st.Exists && single(st.Type) && st.Type != t.head.Type && t.Removed(&Element{Version: st.Version}) {
 		t.drop()
 	}
 }
@@ -330,7 +320,7 @@ func (t *SnapshotMerger) hides() bool {
 func (t *SnapshotMerger) Row(m *event.Mutation, elements []event.Element, stored []Element) {
 	t.reset()
 	switch {
-	case t.stuck:
+	case t.stuck, t.void:
 	case m.Op == event.OpDel:
 		if t.st.Exists && single(t.st.Type) {
 			t.meetRemoval()
@@ -363,7 +353,7 @@ func (t *SnapshotMerger) Pause() {
 // finishHead applies the decided registers of the key as a whole.
 func (t *SnapshotMerger) finishHead() {
 	switch st, dead := t.st, t.head.Type == event.TypeNone; {
-	case t.stuck && dead:
+	case t.stuck && dead, t.snapshotLacksKey() && t.Expires(&st.Meta):
 	case t.stuck && st.Exists:
 		t.meetExpiry() // the expiry is decided by its own version
 	case t.stuck:
@@ -371,7 +361,7 @@ func (t *SnapshotMerger) finishHead() {
 		t.writeTombstone()
 	case st.Exists && dead && single(st.Type):
 		t.meetRemoval()
-	case st.Exists && st.Type == event.TypeBitmap && dead && !t.kept && (t.Ancestor(st.Version) || t.Env.Compare(st.Version, t.limit()) <= 0):
+	case st.Exists && st.Type == event.TypeBitmap && dead && !t.kept && !t.spared && (t.Ancestor(st.Version) || t.Env.Compare(st.Version, t.limit()) <= 0):
 		t.drop()
 		t.writeTombstone()
 	case st.Exists:

@@ -195,6 +195,9 @@ func (t *SnapshotMerger) element(m *event.Mutation, e *event.Element, here *Elem
 		t.staying(here)
 		return true
 	}
+	if !here.Exists && m.Type == event.TypeHash && (here.Version == version || t.had(version) && t.passed(int64(e.Score))) {
+		return true // the field has expired here first
+	}
 	theirs := t.concurrent(here.Version, version)
 	if !t.Told && t.ahead(t.st.Version, t.head.Version) && t.had(version) && t.removedHere(here, version) {
 		t.kept = true // the removal is only here
@@ -257,8 +260,10 @@ func (t *SnapshotMerger) removedHere(here *Element, version event.Version) bool 
 	if !here.Version.IsZero() || version.Time > t.Env.Watermark || t.fresh || !t.st.Diverged.IsZero() {
 		return false
 	}
+	// If the snapshot has a new expiry, the key may have expired here by the old one. The stored elements are then
+	// those that this sync has brought back. A removal here would have left a version that the snapshot lacks.
 	expiry := authored(t.head.ExpiryVersion)
-	return t.st.Exists || !t.mayHaveExpired() && (expiry.IsZero() || t.had(expiry)) // else the key may have expired here
+	return expiry.IsZero() || t.had(expiry) || t.st.Exists && !t.concurrent(t.st.Version, t.head.Version).IsZero()
 }
 
 // staying extends a bitmap for a segment that stays or is written. The key's version is already at
@@ -298,10 +303,10 @@ func (t *SnapshotMerger) sweepBetween(stored []Element) {
 func (t *SnapshotMerger) sweep(stored []Element, limit event.Version) {
 	for i := range stored {
 		e := &stored[i]
-		if !e.Exists {
+		if !e.Exists || t.expiresHere(e) {
 			continue
 		}
-		if !t.Ancestor(e.Version) {
+		if !t.Removed(e) {
 			if t.Env.Compare(e.Version, limit) >= 0 { // equal: the snapshot has only a part of that write
 				t.keep(e)
 				continue
@@ -443,7 +448,10 @@ func (t *SnapshotMerger) elementTombstones(m *event.Mutation, elements []event.E
 
 // elementTombstone decides one tombstone.
 func (t *SnapshotMerger) elementTombstone(op event.Op, kind event.Type, e *event.Element, here *Element) {
-	if !here.Exists && (here.Version == e.Prev || e.Prev.Time <= t.Env.Watermark || t.Env.Compare(e.Prev, t.floor) <= 0) {
+	if here.Version == e.Prev { // an expired field's tombstone has the field's own version
+		return
+	}
+	if !here.Exists && (t.had(e.Prev) && t.st.Diverged.IsZero() || e.Prev.Time <= t.Env.Watermark || t.Env.Compare(e.Prev, t.floor) <= 0) {
 		return
 	}
 	if own := t.concurrent(here.Version, e.Prev); !own.IsZero() {

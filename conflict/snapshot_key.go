@@ -12,7 +12,8 @@ import (
 // elements to Sweep before the first row, in any number of calls. If all are known to be ancestors,
 // call Drop instead.
 func (t *SnapshotMerger) Sweeps() bool {
-	return !t.stuck && t.st.Exists && !single(t.st.Type) && t.st.Type != t.head.Type
+	expires := t.snapshotLacksKey() && t.Expires(&t.st.Meta)
+	return !t.stuck && !expires && t.st.Exists && !single(t.st.Type) && t.st.Type != t.head.Type
 }
 
 // Sweep removes those of the given elements that must go because the snapshot lacks them.
@@ -293,7 +294,7 @@ func (t *SnapshotMerger) now(m *event.Mutation) {
 
 // meetExpiry writes the decided expiry to an existing key.
 func (t *SnapshotMerger) meetExpiry() {
-	if st := t.st; st.Exists && (st.ExpireAt != t.expireAt || st.ExpiryVersion != t.expiryVersion) {
+	if st := t.st; st.Exists && !t.onlyTraces() && (st.ExpireAt != t.expireAt || st.ExpiryVersion != t.expiryVersion) {
 		t.emitKept(st.Floor)
 	}
 }
@@ -315,7 +316,8 @@ func (t *SnapshotMerger) emitKept(floor event.Version) {
 // settle writes the decided registers to an existing key.
 func (t *SnapshotMerger) settle() {
 	st := t.st
-	if t.snapshotLacksKey() {
+	resized := st.Type == event.TypeBitmap && t.spans > 0 && st.Count != t.bytes
+	if t.snapshotLacksKey() || t.onlyTraces() && !resized {
 		return
 	}
 	floor, version := t.floor, t.version
@@ -328,7 +330,7 @@ func (t *SnapshotMerger) settle() {
 	if st.ExpireAt != t.expireAt || st.ExpiryVersion != t.expiryVersion || st.Floor != floor && st.Version == version {
 		t.emitKept(floor)
 	}
-	if st.Floor != floor || st.Version != version || st.Type == event.TypeBitmap && t.spans > 0 && st.Count != t.bytes {
+	if st.Floor != floor || st.Version != version || resized {
 		out := t.emit(st.Type.WriteOp(), st.Type, version)
 		out.KeyVersion, out.Generation, out.Count, out.Value = version, st.Generation, st.Count, st.Value
 		if st.Type == event.TypeBitmap && t.spans > 0 {
@@ -343,7 +345,7 @@ func (t *SnapshotMerger) writeTombstone() {
 	left := registers{t.version, t.floor, t.expiryVersion, t.expireAt}
 	w := t.Env.Watermark
 	old := left.Version.Time <= w && left.Floor.Time <= w && left.ExpiryVersion.Time <= w
-	if !t.snapshotLacksKey() && !old && left != registersOf(&t.st.Meta) {
+	if !t.snapshotLacksKey() && !old && !t.onlyTraces() && left != registersOf(&t.st.Meta) {
 		t.rewriteTombstone(left)
 	}
 }

@@ -446,12 +446,12 @@ func TestTakeoverRevivesNothing(t *testing.T) {
 	for name, c := range map[string]struct {
 		version, watermark, known int64
 		expireAt                  int64
-		comes                     bool
+		comes, silent             bool
 	}{
 		"it was here":            {version: 50, watermark: 100, known: 60},
 		"it never came":          {version: 50, watermark: 100, known: 40, comes: true},
 		"a tombstone would tell": {version: 50, watermark: 40, known: 60, comes: true},
-		"it may have expired":    {version: 50, watermark: 8e6, known: 60, expireAt: 7, comes: true},
+		"it may have expired":    {version: 50, watermark: 8e6, known: 60, expireAt: 7, silent: true},
 		"it can't have expired":  {version: 50, watermark: 6e6, known: 60, expireAt: 7},
 	} {
 		row := event.Mutation{Op: event.OpSet, Type: event.TypeString, Key: []byte("k"), Version: a(c.version), Floor: a(c.version), ExpiryVersion: a(c.version), ExpireAt: c.expireAt, Value: []byte("v")}
@@ -465,7 +465,7 @@ func TestTakeoverRevivesNothing(t *testing.T) {
 		take.Row(&row, nil, nil)
 		emitted := len(take.Emit)
 		take.End()
-		if emitted += len(take.Emit); (emitted > 0) != c.comes || (conflicts == 0) != c.comes || st.Exists != c.comes {
+		if emitted += len(take.Emit); (emitted > 0) != c.comes || (conflicts == 0) != (c.comes || c.silent) || st.Exists != c.comes {
 			t.Errorf("%s: %d changes, %d conflicts, it is there: %v", name, emitted, conflicts, st.Exists)
 		}
 	}

@@ -18,5 +18,12 @@
 // All clusters write the other keys. If two clusters get each other's changes and differ in such a
 // key, it has an open record in one of them, or in a cluster whose changes they get.
 //
+// A second simulation has a primary and one or two standbys, with keys and fields that expire and are prolonged. Links
+// stay down beyond tombstone_ttl, roles switch, and standbys are replaced. There:
+//
+//  1. The primary's data is what its clients wrote, at all times.
+//  2. The standbys come to have the same data.
+//  3. No full sync changes the primary, or a cluster that is equal to its source. So each gap is real.
+//
 //zankv:test system
 package shapes

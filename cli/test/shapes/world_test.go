@@ -15,6 +15,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/base/testkit/memnet"
 	"github.com/zankv/zankv/cli/test/virtual"
+	"github.com/zankv/zankv/cluster/datanode"
 )
 
 const namespace = virtual.Namespace
@@ -60,6 +61,8 @@ type setup struct {
 	hash       string
 	policy     string
 	clock      time.Duration // how far it is ahead
+	// shortLimits gives it shortTombstoneTTL and shortClockOffset.
+	shortLimits bool
 }
 
 // cluster has one node.
@@ -83,6 +86,11 @@ func (w *world) add(s setup) *cluster {
 	w.tell("cluster %s: %+v", c, s)
 	node := &virtual.Cluster{
 		ID: c.id, Host: c.host, Partitions: s.partitions, Hash: s.hash, Policy: s.policy, Clock: s.clock,
+	}
+	if s.shortLimits {
+		node.Tune = func(o *datanode.Options) {
+			o.Replication.TombstoneTTL, o.Replication.MaxClockOffset = shortTombstoneTTL, shortClockOffset
+		}
 	}
 	node.Start(w.t)
 	c.grpc, c.http, c.client = node.GRPC, node.HTTP, node.Client(0)
@@ -121,8 +129,17 @@ func (w *world) run(do func(context.Context) error) (end func()) {
 // forget tells a cluster that another one is gone, as an operator does.
 func (w *world) forget(c, gone *cluster) {
 	w.tell("%s forgets %s", c, gone)
+	w.post(c, "/syncer/forget/"+gone.id+"?namespace="+namespace)
+}
+
+// setClosed closes a cluster to clients' writes, or opens it.
+func (w *world) setClosed(c *cluster, closed bool) {
+	w.post(c, fmt.Sprintf("/synceronly?enable=%t&namespace=%s", closed, namespace))
+}
+
+func (w *world) post(c *cluster, path string) {
 	web := http.Client{Transport: &http.Transport{DialContext: c.dial, DisableKeepAlives: true}}
-	answer, err := web.Post("http://"+c.http+"/syncer/forget/"+gone.id+"?namespace="+namespace, "", nil)
+	answer, err := web.Post("http://"+c.http+path, "", nil)
 	w.must(err)
 	defer answer.Body.Close()
 	if text, _ := io.ReadAll(answer.Body); answer.StatusCode != http.StatusOK {

@@ -20,7 +20,9 @@ func (r Hooks) ExpiryCutoff(wall int64) int64 {
 		return wall
 	}
 	passed := time.Duration(r.core.Store().Watermark()).Milliseconds()
-	return min(wall, passed, max(passed-r.opts.Replication.MaxClockOffset.Milliseconds(), r.sinking.slowestWall-1))
+	cutoff := min(wall, passed, max(passed-r.opts.Replication.MaxClockOffset.Milliseconds(), r.sinking.slowestWall-1))
+	r.sinking.highestCutoff = max(r.sinking.highestCutoff, cutoff)
+	return cutoff
 }
 
 // slowestWall returns a time (ms) that the wall clocks of all other clusters had reached before any

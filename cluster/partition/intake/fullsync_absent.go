@@ -1,8 +1,6 @@
 package intake
 
 import (
-	"time"
-
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/store"
 )
@@ -13,31 +11,12 @@ import (
 // compares the number of keys with the sender's own count (feed.SnapshotReader). A stream that
 // breaks off was never compared, so its notes are void (store.Sender.GoesOn).
 
-// leavesAlone reports whether a key without rows is another sender's, or is left to this cluster's expiry. A standby
-// removes expired keys before its primary does. If the sync of the link back deleted them, every reader of the primary
-// would record a gap.
-func (c *chunkCall) leavesAlone(at *store.Sender, key []byte) (bool, error) {
-	if !c.sends(at, key) {
-		return true, nil
-	}
-	until := min(at.Sync.Time, c.p.b.Event.Time)
-	for _, o := range c.origins {
-		if o.Cluster != c.chunk.Sender.Cluster { // its late PERSIST would revive a key that the sender has deleted
-			until = min(until, o.Time)
-		}
-	}
-	if m := c.walk.Meta(); m.Type == event.TypeNone || m.ExpireAt == 0 || m.ExpireAt >= until/int64(time.Millisecond) {
-		return false, nil
-	}
-	diverged, err := c.r.divergedUpTo(&c.p.env, key) // only the takeover ends that record
-	return diverged.IsZero(), err
-}
-
 // lacks notes a key without rows as absent. It returns false if the takeover can't delete anything
 // of the key, which is then decided at once.
 func (c *chunkCall) lacks(at *store.Sender, key []byte) bool {
 	m := c.walk.Meta()
-	if single := m.Type.OneValue() || m.Type.Undivided(); single && !c.take.Ancestor(m.Version) || !c.take.Reaches(m.Version.Time) {
+	single := m.Type.OneValue() || m.Type.Undivided()
+	if single && !c.take.Ancestor(m.Version) || !c.take.Reaches(m.Version.Time) || c.take.Expires(m) {
 		return false
 	}
 	c.p.b.Put(store.AbsentChange(c.chunk.Sender, key, at.Stream, true))

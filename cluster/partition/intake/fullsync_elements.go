@@ -58,7 +58,7 @@ func (c *chunkCall) stepSweep() error {
 	}
 	c.ready()
 	// A removal of the whole key wouldn't tell a third cluster which of its elements have to go.
-	if !more && !c.at.hasSub && !c.relays && !c.foreign(stored) && c.take.Ancestor(c.st.Version) {
+	if !more && !c.at.hasSub && !c.relays && !c.foreign(stored) && c.take.Removed(&conflict.Element{Version: c.st.Version}) {
 		c.take.Drop()
 		return c.carry()
 	}
@@ -71,10 +71,10 @@ func (c *chunkCall) stepSweep() error {
 	return c.carry()
 }
 
-// foreign reports whether any element isn't an ancestor of the snapshot's state.
+// foreign reports whether the snapshot's cluster hasn't removed all of some elements.
 func (c *chunkCall) foreign(stored []conflict.Element) bool {
 	for i := range stored {
-		if !c.take.Ancestor(stored[i].Version) {
+		if !c.take.Removed(&stored[i]) {
 			return true
 		}
 	}

@@ -76,6 +76,7 @@ func (c *chunkCall) open(b *Batch, at *store.Sender) (err error) {
 	c.p.replayed.Skipped, c.passed = c.passed, 0
 	c.take.Env, c.take.Base = &c.p.env, event.Version{Time: at.Sync.Time, Cluster: c.p.env.Origin.Cluster}
 	c.take.Horizons, c.take.Known = c.take.Horizons[:0], c.take.Known[:0]
+	c.take.ExpiredUntil = r.sinking.highestCutoff
 	if err := c.openGaps(at); err != nil {
 		return err
 	}
@@ -207,10 +208,8 @@ func (c *chunkCall) step(at *store.Sender) (done bool, err error) {
 	if row {
 		return false, c.beginKey(key)
 	}
-	switch left, err := c.leavesAlone(at, key); {
-	case err != nil:
-		return false, err
-	case left:
+	switch {
+	case !c.sends(at, key):
 		c.at.after = append(c.scratch[:0], key...)
 		c.scratch = c.at.after
 		c.walk.Next()

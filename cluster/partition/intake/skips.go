@@ -102,8 +102,8 @@ func (all sources) lost(at *store.Sender) string {
 	for _, s := range at.Relay.Skips {
 		direct := all[source{s.Cluster, s.Partition}]
 		if direct == nil || direct.at.Reached.Position.IsZero() || direct.at.Gap.Has(s.Time) {
-			return fmt.Sprintf("it has changes of %s that are missing here, and that cluster was forgotten or rebuilt",
-				s.Cluster)
+			return fmt.Sprintf("it has changes of %s that are missing here, and that cluster was forgotten or "+
+				"rebuilt, or was away for longer than tombstone_ttl", s.Cluster)
 		}
 	}
 	return ""

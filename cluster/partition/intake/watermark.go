@@ -27,6 +27,8 @@ type watermarkCheck struct {
 	until  int64
 	// slowestWall is the result of Receiver.slowestWall at the last check.
 	slowestWall int64
+	// highestCutoff is the highest result of ExpiryCutoff, which falls when a new sender's clock isn't known yet.
+	highestCutoff int64
 }
 
 // Prepare sets the fields of an evaluation's context that depend on the namespace's replication.
