@@ -1,10 +1,6 @@
 package conflict
 
-import (
-	"time"
-
-	"github.com/zankv/zankv/cdc/event"
-)
+import "github.com/zankv/zankv/cdc/event"
 
 // Action is the decision on a register, or on a whole mutation, which gets the highest action of
 // its registers. The numbers are on disk: never renumber.
@@ -225,33 +221,10 @@ func (r *decider) begin() {
 	if r.m.Origin != nil {
 		r.d.origin = *r.m.Origin
 	}
-	if ended(st, r.m) && !forgetsKey(r.m) {
+	if ended(st, r.m) && !forgetsKey(r.m) || r.endedInRelay() {
 		r.end()
 	}
 	r.expireAt, r.expiryVersion = st.ExpireAt, st.ExpiryVersion
-}
-
-// ended reports whether the stored key has expired, and was already gone where the mutation was made. A cluster that
-// makes a key from nothing stores the time up to which it knew all changes of the others, as an expiry version without
-// a cluster. If everything stored here is older than that, the origin had the same content, and has removed it: because
-// it expired, or by a DEL that only a full sync has told of. That sync has left the row to its expiry.
-func ended(st *Stored, m *event.Mutation) bool {
-	bound := m.ExpiryVersion
-	if !st.Exists || bound.Cluster != 0 || bound.Time == 0 || st.ExpireAt == 0 {
-		return false
-	}
-	return st.ExpireAt <= max(bound.Time, m.Version.Time)/int64(time.Millisecond) &&
-		max(st.Version.Time, st.Floor.Time, st.ExpiryVersion.Time) <= bound.Time
-}
-
-// end removes the stored key as expired.
-func (r *decider) end() {
-	st := &r.st
-	r.expireAt, r.expiryVersion = 0, st.ExpiryVersion
-	out := r.emit(event.OpExpire, st.Type, st.Floor)
-	out.Version, out.Origin = st.Version, nil
-	*st = Stored{Elements: st.Elements, Diverged: st.Diverged}
-	r.gone = true
 }
 
 // authored returns v, or zero if v has no cluster. An expiry version without a cluster is a bound in

@@ -171,10 +171,15 @@ func (t *SnapshotMerger) measure(m *event.Mutation) {
 		return
 	}
 	st, head := t.st, &t.head
-	if t.Env.Compare(t.concurrentFloor, head.Floor) <= 0 {
+	// A key that is made after its tombstone was forgotten has no floor. So a side's length doesn't count either if its
+	// last write is below the watermark, and the other side has known that write.
+	stored := st.Exists && st.Type == event.TypeBitmap
+	oursIsPast := t.Ancestor(st.Version) && st.Version.Time <= t.Env.Watermark
+	theirsIsPast := stored && !t.resumed && !t.Ancestor(st.Version) && t.known && head.Version.Time <= t.Env.Watermark
+	if t.Env.Compare(t.concurrentFloor, head.Floor) <= 0 && !theirsIsPast {
 		t.bytes = max(t.bytes, head.Count)
 	}
-	if st.Exists && st.Type == event.TypeBitmap && (t.resumed || t.Env.Compare(head.Floor, st.Floor) <= 0) {
+	if stored && (t.resumed || !oursIsPast && t.Env.Compare(head.Floor, st.Floor) <= 0) {
 		t.bytes = max(t.bytes, st.Count)
 	}
 }

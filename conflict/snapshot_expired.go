@@ -23,7 +23,8 @@ func (t *SnapshotMerger) meetHead(head event.Meta) {
 	// After tombstone_ttl, a cluster removes a key by the last expiry that it knows. It gets the content back only at
 	// the end of a full sync. Until then it has at most parts of the key, with versions beyond its watermarks.
 	refilling := t.known && !(t.Ancestor(head.ExpiryVersion) && t.Ancestor(head.Version))
-	if t.void || prolonged && refilling && head.Type == event.TypeNone {
+	// A tombstone that has been here tells nothing of why the content is missing.
+	if t.void || head.Type == event.TypeNone && t.known && (prolonged && refilling || t.Expires(&st.Meta)) {
 		t.head = event.Meta{}
 	}
 	t.spared = prolonged && (refilling || t.snapshotLacksKey())
@@ -76,5 +77,5 @@ func (t *SnapshotMerger) onlyTraces() bool {
 	old := func(decided, stored event.Version) bool {
 		return decided == stored || authored(decided).Time <= t.Env.Watermark
 	}
-	return t.known || st.Exists && t.version == st.Version && old(t.floor, st.Floor) && old(t.expiryVersion, st.ExpiryVersion)
+	return t.known || t.version == st.Version && old(t.floor, st.Floor) && old(t.expiryVersion, st.ExpiryVersion)
 }

@@ -83,6 +83,8 @@ type Env struct {
 	Has func(event.Version) bool
 	// Gap returns the time between the histories of a cluster that was rebuilt. It may be nil.
 	Gap func(event.ClusterNumber) event.Gap
+	// Time is that of the event (ns) which gets the decision, or 0.
+	Time int64
 	// Waited: the time to wait for a third cluster's change is over.
 	Waited bool
 	// Generation is a generation that the key never had. A key that is made anew gets it.

@@ -152,3 +152,26 @@ func TestLinkBackBesideAThirdCluster(t *testing.T) {
 		})
 	}
 }
+
+// The relay has removed a key that the standby behind it still has. The primary has prolonged it, and deleted a field.
+func TestDeletedFieldStaysGoneBehindARelay(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(w *world) {
+		w.addWithStandbys(1)
+		a, b := w.clusters[0], w.clusters[1]
+		c := w.add(setup{partitions: 1, hash: meta.HashCRC16, policy: meta.ConflictDefault})
+		there := w.link(a, b, 0)
+		w.link(b, c, 0)
+		pass(15 * time.Second)
+		w.script(a, "hset cart lamp 1 book 1,expire cart 10")
+		pass(2 * time.Second)
+		there.stop()
+		w.script(a, "persist cart,hdel cart lamp")
+		pass(pastTombstones)
+		w.expectReply("dbsize", "0", b)
+		w.expectReply("dbsize", "1", c)
+		w.start(there)
+		pass(time.Minute)
+		w.expectReply("hkeys cart", "[book]", a, b, c)
+	})
+}

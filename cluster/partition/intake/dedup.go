@@ -30,6 +30,7 @@ func (c *rangeCall) decideOnce(p *replaying, at *store.Sender, m *event.Mutation
 		if p.awaitsParts() {
 			return refusal(RefusedWaits, at, "it changes key %q, whose full sync isn't done", clipKey(m.Key))
 		}
+		c.noteLateChange(p, m)
 		if err := p.write(m); err != nil {
 			return err
 		}

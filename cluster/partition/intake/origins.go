@@ -26,41 +26,10 @@ func (r *Receiver) learnOrigins(id store.SenderID, to *store.Relay, listed *Orig
 	case listed == nil:
 		to.Reports, to.Origins = false, markGone(to.Origins)
 	case listed.Time > to.AsOf:
-		for _, o := range listed.Of {
-			if r.returnsTooLate(id, to, o) {
-				to.Skips = addSkip(to.Skips, store.Skip{Cluster: o.Cluster, Time: o.Time, Synced: true})
-			}
-		}
 		to.Reports, to.AsOf, to.Origins = true, listed.Time, r.mergeOrigins(id, to, listed.Of)
 	default:
 		to.Reports = true
 	}
-}
-
-// returnsTooLate reports whether a relayed origin is back after more than TombstoneTTL. The watermark hasn't waited for
-// it, so keys that it has prolonged may have expired here. The relay may still have had them, and then its log doesn't
-// bring them back. So the relay needs a full sync, as a direct sender would.
-func (r *Receiver) returnsTooLate(id store.SenderID, was *store.Relay, listed store.Origin) bool {
-	givenUp := min(r.core.Store().Watermark(), r.opts.Clock().Add(-r.opts.Replication.TombstoneTTL).UnixNano())
-	if listed.Time < givenUp || !r.relays(id, listed) || r.sends(listed.Cluster) {
-		return false
-	}
-	if !slices.ContainsFunc(was.Origins, func(o store.Origin) bool {
-		return o.Cluster == listed.Cluster && o.Time > 0 && o.Time < givenUp
-	}) {
-		return false
-	}
-	for _, other := range r.senders {
-		if other.id.Cluster != id.Cluster && r.relayed(&other.at, listed.Cluster, givenUp) {
-			return false
-		}
-	}
-	return true
-}
-
-// relays reports whether a sender's origin is a third cluster whose changes don't come to the sender from here.
-func (r *Receiver) relays(id store.SenderID, o store.Origin) bool {
-	return o.Cluster != r.opts.Cluster && o.Cluster != id.Cluster && !slices.Contains(o.Via, r.opts.Cluster)
 }
 
 // mergeOrigins returns a sender's origins after it has listed them. An origin that isn't listed
@@ -70,7 +39,7 @@ func (r *Receiver) mergeOrigins(id store.SenderID, was *store.Relay, listed []st
 	all := markGone(was.Origins)
 	lacksAny := slices.ContainsFunc(was.Skips, func(s store.Skip) bool { return s.Synced })
 	for _, o := range listed {
-		if !r.relays(id, o) {
+		if o.Cluster == r.opts.Cluster || o.Cluster == id.Cluster || slices.Contains(o.Via, r.opts.Cluster) {
 			continue
 		}
 		i := slices.IndexFunc(all, func(known store.Origin) bool { return known.Cluster == o.Cluster })

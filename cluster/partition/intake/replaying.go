@@ -41,7 +41,7 @@ func (p *replaying) begin(r *Receiver, b *Batch, id store.SenderID) {
 	p.env = conflict.Env{
 		Self: r.clusters.Self, Policy: r.opts.Replication.Policy, Watermark: r.core.Store().Watermark(), Reached: p.reached,
 		Origin: event.Origin{Cluster: r.clusters.names.Number([]byte(id.Cluster)), Partition: id.Partition},
-		Has:    p.has, Gap: r.gapOf,
+		Has:    p.has, Gap: r.gapOf, Time: b.Event.Time,
 	}
 	p.grouped = false
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/store"
+	"github.com/zankv/zankv/conflict"
 )
 
 // This file skips relayed changes that their origin sends here itself, and keeps a record of them
@@ -74,6 +75,16 @@ func (c *rangeCall) syncedUntil(direct *knownSender, s *Slice, m *event.Mutation
 	return until
 }
 
+// noteLateChange makes the sender need a full sync if a mutation builds on a key that has expired only here. The
+// watermark can't wait for an origin that it doesn't know, nor beyond TombstoneTTL. If that origin has prolonged a key,
+// the relay's log has the new expiry, but not the rest of the key.
+func (c *rangeCall) noteLateChange(p *replaying, m *event.Mutation) {
+	if conflict.EndedTooEarly(&p.env, &p.st, m, c.r.sinking.highestCutoff) {
+		origin := c.r.clusters.names.ID(m.Origin.Cluster)
+		c.skips = addSkip(c.skips, store.Skip{Cluster: origin, Partition: m.Origin.Partition, Time: newest(m), Synced: true})
+	}
+}
+
 // addSkip merges a skip into a list that has at most one for each sender.
 func addSkip(skips []store.Skip, skip store.Skip) []store.Skip {
 	for i := range skips {
@@ -103,7 +114,7 @@ func (all sources) lost(at *store.Sender) string {
 		direct := all[source{s.Cluster, s.Partition}]
 		if direct == nil || direct.at.Reached.Position.IsZero() || direct.at.Gap.Has(s.Time) {
 			return fmt.Sprintf("it has changes of %s that are missing here, and that cluster was forgotten or "+
-				"rebuilt, or was away for longer than tombstone_ttl", s.Cluster)
+				"rebuilt, or has extended keys that had expired here", s.Cluster)
 		}
 	}
 	return ""
