@@ -272,7 +272,7 @@ func pinned(dial []grpc.DialOption) []grpc.DialOption {
 func streamOptions(more []grpc.DialOption) []grpc.DialOption {
 	return append(slices.Clone(more),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(limits.Message)),
-		grpc.WithInitialWindowSize(windowBytes), grpc.WithInitialConnWindowSize(windowBytes), grpc.WithReadBufferSize(batchBytes))
+		grpc.WithInitialWindowSize(windowBytes), grpc.WithInitialConnWindowSize(windowBytes))
 }
 
 func (c *connection[T]) close() {

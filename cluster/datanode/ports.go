@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	"github.com/zankv/zankv/cdc/base/direct"
 	"github.com/zankv/zankv/cdc/event/limits"
 	"github.com/zankv/zankv/cdc/feed"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
@@ -92,7 +93,7 @@ func (n *Node) routes() http.Handler {
 // services returns the server with the node's gRPC services.
 func (n *Node) services() *grpc.Server {
 	options := append(feed.ServerOptions(), grpc.MaxRecvMsgSize(limits.Message), grpc.MaxSendMsgSize(limits.Message))
-	s := grpc.NewServer(slices.Concat(options, n.recipient().GRPC(), n.auth.GRPC())...)
+	s := grpc.NewServer(slices.Concat(options, direct.AcceptChecksums(n.opts.Logger), n.recipient().GRPC(), n.auth.GRPC())...)
 	n.front.RegisterForward(s)
 	n.feeds.Register(s)
 	n.clusters.Register(s)

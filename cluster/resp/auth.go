@@ -39,7 +39,7 @@ func auth(who *session, r *command.Reply, args [][]byte) {
 // hello answers HELLO. If any part of it fails, nothing is changed.
 func hello(who *session, r *command.Reply, args [][]byte) {
 	if len(args) == 5 && string(args[2]) == direct.HelloOption {
-		who.srv.contact.greetTool(r, string(args[3]), string(args[4]))
+		who.srv.contact.greetTool(who, r, string(args[1]), string(args[3]), string(args[4]))
 		return
 	}
 	h, problem := parseHello(args)

@@ -36,6 +36,7 @@ var errEvicted = errors.New("the client's unanswered commands exceed the memory 
 type backlog struct {
 	srv      *Server
 	nc       net.Conn
+	from     io.Reader // nc, or its records if it has checksums
 	session  *session
 	state    atomic.Int32
 	grace    *time.Timer
@@ -54,7 +55,7 @@ type backlog struct {
 }
 
 func (b *backlog) init(s *Server, nc net.Conn, who *session) {
-	b.srv, b.nc, b.session = s, nc, who
+	b.srv, b.nc, b.from, b.session = s, nc, nc, who
 	b.done, b.gone = make(chan struct{}, 1), make(chan struct{})
 }
 
@@ -116,7 +117,7 @@ func (b *backlog) fill(hasRoom func() bool) {
 	received := 0
 	for size := firstChunk; !b.ended; size = min(2*size, lastChunk) {
 		chunk := make([]byte, size)
-		n, err := io.ReadFull(b.nc, chunk)
+		n, err := io.ReadFull(b.from, chunk)
 		b.add(chunk[:n])
 		if received += n; received >= writeChunk {
 			received = 0
@@ -186,7 +187,7 @@ func (b *backlog) discard() (held int64) {
 // Read reads the client's next bytes: those of the backlog, or else from the connection.
 func (b *backlog) Read(p []byte) (n int, err error) {
 	if b.size.Load() == 0 && !b.evicted.Load() {
-		return b.nc.Read(p)
+		return b.from.Read(p)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -114,6 +114,7 @@ func (c *conn) answer() bool {
 			return false
 		}
 	}
+	c.maybeBeginChecksums()
 	c.dismissMisled()
 	c.out.shrink()
 	if err := c.in.makeRoom(); err != nil {

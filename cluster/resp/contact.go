@@ -213,12 +213,15 @@ func (c *Contact) strands(client *conn) bool {
 }
 
 // greetTool answers the HELLO of direct.HelloOption.
-func (c *Contact) greetTool(r *command.Reply, cluster, namespace string) {
+func (c *Contact) greetTool(who *session, r *command.Reply, version, cluster, namespace string) {
 	if err := direct.CheckCluster(c.srv.opt.ClusterID, cluster); err != nil {
 		r.Error(direct.Elsewhere + err.Error())
 	} else if doubt := c.Doubt(namespace); doubt != "" {
 		r.Error(direct.Elsewhere + "the node " + doubt)
-	} else {
+	} else if version == "2" {
 		r.OK()
+	} else { // a damaged offer is an offer too
+		who.checksums.Store(true)
+		r.Status(direct.HelloChecksums)
 	}
 }

@@ -124,7 +124,7 @@ func (p *pushes) run() {
 func (p *pushes) write(b []byte) {
 	for len(b) > 0 {
 		chunk := b[:min(len(b), writeChunk)]
-		n, _ := p.c.nc.Write(chunk) // after an error the connection's goroutine can't read either
+		n, _ := p.c.out.nc.Write(chunk) // after an error the connection's goroutine can't read either
 		p.c.srv.stats.netOut.Add(uint64(n))
 		p.wrote(len(chunk))
 		b = b[len(chunk):]

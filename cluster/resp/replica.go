@@ -116,7 +116,7 @@ func copyNamespace(partial bool) func(c *conn, args [][]byte) (problem string) {
 		if !replica.StateOnly {
 			defer c.announceReplica(replica.Namespace)()
 		}
-		if err := who.srv.opt.Source.Copy(context.Background(), c.nc, replica); err != nil {
+		if err := who.srv.opt.Source.Copy(context.Background(), c.out.nc, replica); err != nil {
 			// A replica would go on with SYNC, after which it never reports its offset.
 			c.closing = replica.Server
 			return "ERR " + err.Error()

@@ -37,6 +37,7 @@ type session struct {
 	// loginFailed records a wrong password in a namespace's ACL LOG.
 	loginFailed  func(ns *Namespace, user string)
 	changesUsers atomic.Bool // ACL SETUSER or ACL DELUSER is running
+	checksums    atomic.Bool // the client has asked for them; see conn.maybeBeginChecksums
 
 	tenant    *tenant     // nil if the session has no connection of its own; written under tenants.mu
 	surplus   bool        // the namespace that it has named has no room for it

@@ -4,6 +4,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/zankv/zankv/cdc/base/checked"
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/command"
 )
@@ -70,10 +71,14 @@ func (s *spare) free(c *conn) {
 
 // fixedBytes estimates the connection's memory outside the budget. Any goroutine may call it.
 func (c *conn) fixedBytes() int64 {
+	n := int64(connBytes)
 	if nc, ok := c.nc.(*secure.Conn); ok && secure.PeerOf(nc.LocalAddr()).TLS {
-		return connBytes + tlsBytes
+		n += tlsBytes
 	}
-	return connBytes
+	if c.session.checksums.Load() {
+		n += checked.BufferBytes
+	}
+	return n
 }
 
 // ConnectionBytes estimates the memory that connections take beside Options.MemoryBudget, and its limit.

@@ -13,6 +13,8 @@
 // clients get no credentials at all.
 //
 // A Pin keeps a client with one cluster, whatever process has the address (identity.go).
+//
+// Without TLS, connections to gRPC and Redis ports have checksums if the node knows them (checksums.go, redis.go).
 package direct
 
 import (

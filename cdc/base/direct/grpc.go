@@ -34,6 +34,7 @@ func GRPC(address string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	own := []grpc.DialOption{
 		grpc.WithNoProxy(), grpc.WithTransportCredentials(l), grpc.WithContextDialer(l.dial),
 		grpc.WithChainUnaryInterceptor(l.unary), grpc.WithChainStreamInterceptor(l.stream),
+		grpc.WithReadBufferSize(0), // TLS and offerChecksums have a buffer, and a second one would cost a copy
 	}
 	login, err := LoginAt(address, os.Getenv(PasswordEnv))
 	if err != nil {
@@ -56,8 +57,8 @@ type credentialsOption struct {
 // Option makes GRPC use c. It is for the field Dial of feed.Config and the like.
 func (c *Credentials) Option() grpc.DialOption { return credentialsOption{credentials: c} }
 
-// line applies credentials to one gRPC client. TLS begins after gRPC has dialed, so it passes through a
-// proxy.
+// line applies credentials to one gRPC client. TLS or checksums begin after gRPC has dialed, so they pass through
+// a proxy.
 type line struct {
 	credentials.TransportCredentials // those of clear text, for the methods that line lacks
 	address                          string
@@ -110,6 +111,9 @@ func (l *line) ClientHandshake(ctx context.Context, authority string,
 	}
 	if err != nil {
 		return nil, nil, err
+	}
+	if !hasTLS(conn) {
+		conn = offerChecksums(ctx, conn)
 	}
 	return l.TransportCredentials.ClientHandshake(ctx, authority, conn)
 }
