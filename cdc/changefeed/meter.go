@@ -20,6 +20,9 @@ type Meter struct {
 	WaitSource, Encoding, WaitQuota, WaitSink, Throttled atomic.Int64
 	// throttledUntil is the end of the last delay in Throttled, since 1970.
 	throttledUntil atomic.Int64
+	// copies is the number of snapshots that are being copied. waitRows is the time spent waiting for their rows,
+	// without the wait that began at rowsAsked, since 1970. readRows is their SourceNanos. See Copy.
+	copies, waitRows, rowsAsked, readRows atomic.Int64
 	// SinkCalls and SinkNanos are the number of writes to the sink and their total duration.
 	// If writes overlap, each counts from the answer to the one before.
 	SinkCalls, SinkNanos atomic.Int64

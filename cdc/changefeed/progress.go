@@ -1,6 +1,7 @@
 package changefeed
 
 import (
+	"cmp"
 	"github.com/zankv/zankv/cdc/event"
 )
 
@@ -36,7 +37,20 @@ type Trouble struct {
 	Reason string `json:"reason"`
 	Action string `json:"action"`
 	Since  int64  `json:"since"` // ns since 1970
+	// Bottleneck says what holds back the full sync that the trouble describes. It may be nil.
+	Bottleneck *Trouble `json:"bottleneck,omitempty"`
 }
+
+// All returns the trouble and its bottleneck, as far as they aren't nil.
+func (t *Trouble) All() []*Trouble {
+	if t == nil {
+		return nil
+	}
+	return append([]*Trouble{t}, t.Bottleneck.All()...)
+}
+
+// Cause returns the trouble's bottleneck, or else the trouble itself.
+func (t *Trouble) Cause() *Trouble { return cmp.Or(t.Bottleneck, t) }
 
 // Progress is the registry's record of one partition of a changefeed: the checkpoint, and
 // information for people.

@@ -182,6 +182,7 @@ func (s *snapshot) sendRows(rows []event.Mutation) error {
 	}
 	m.Digest = s.digest.sum
 	s.count(rows)
+	m.ReadingNs = max(int64(time.Since(s.sent)), 1)
 	return s.send(&feedpb.SnapshotResponse{Body: &feedpb.SnapshotResponse_Rows{Rows: m}})
 }
 

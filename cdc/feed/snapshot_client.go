@@ -138,6 +138,8 @@ type SnapshotReader struct {
 	key    []byte // the last of these keys
 	ev     event.Event
 	err    error // the error that all further calls of Next return
+
+	reading, checking time.Duration // see Spent
 }
 
 // OpenSnapshot finds a replica that serves a snapshot, and returns when the snapshot's position is
@@ -256,6 +258,7 @@ func (r *SnapshotReader) Base() *SnapshotBase { return &r.base }
 // io.EOF comes after the last row and promises that every row was returned unaltered. Any other
 // error is final too, and the rows read so far are incomplete: see ErrSnapshotLost.
 func (r *SnapshotReader) Next() (*event.Event, event.Names, error) {
+	r.reading, r.checking = 0, 0
 	for r.err == nil {
 		m, err := r.conn.receive(r.cfg.Silence)
 		if err != nil {
@@ -264,10 +267,13 @@ func (r *SnapshotReader) Next() (*event.Event, event.Names, error) {
 		}
 		switch body := m.Body.(type) {
 		case *feedpb.SnapshotResponse_Rows:
+			r.reading += time.Duration(body.Rows.ReadingNs)
 			if len(body.Rows.Event) == 0 && body.Rows.Count == 0 {
 				continue
 			}
+			began := time.Now()
 			if r.err = r.check(body.Rows); r.err == nil {
+				r.checking = time.Since(began)
 				return &r.ev, r.base.Names, nil
 			}
 		case *feedpb.SnapshotResponse_End:
@@ -279,6 +285,10 @@ func (r *SnapshotReader) Next() (*event.Event, event.Names, error) {
 	r.drop()
 	return nil, nil, r.err
 }
+
+// Spent returns how long the server took to make the rows of the last call of Next, and how long the reader took to
+// check them. A server of release 1.5.0 doesn't tell the former.
+func (r *SnapshotReader) Spent() (reading, checking time.Duration) { return r.reading, r.checking }
 
 // check decodes rows and checks that they are unaltered.
 func (r *SnapshotReader) check(b *feedpb.SnapshotRows) (err error) {

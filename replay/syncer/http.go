@@ -55,6 +55,7 @@ func withoutKeys(t *changefeed.Trouble) *changefeed.Trouble {
 	}
 	shown := *t
 	shown.Reason, shown.Action = redact.Data(t.Reason), redact.Data(t.Action)
+	shown.Bottleneck = withoutKeys(t.Bottleneck)
 	return &shown
 }
 

@@ -155,6 +155,7 @@ func (w *logWriter) copySnapshot(ctx context.Context, a *ack, to *appender) erro
 	if err != nil {
 		return err
 	}
+	rows = w.meter.Copy(rows)
 	defer rows.Close()
 	if err := w.checkHistory(rows.Base().Stamp.History); err != nil {
 		return err

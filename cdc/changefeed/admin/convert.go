@@ -185,10 +185,24 @@ func progressToPB(p *changefeed.Progress) *adminpb.Progress {
 		pb.Inherited = &adminpb.Inherited{Cluster: i.Cluster, Turn: i.Turn, Partition: i.Partition, Time: i.Time,
 			After: positionToPB(i.After), History: uint64(i.History), Next: positionToPB(i.Next), Begun: i.Begun}
 	}
-	if t := p.Trouble; t != nil {
-		pb.Trouble = &adminpb.Trouble{Stage: string(t.Stage), Code: string(t.Code), Reason: t.Reason, Action: t.Action, Since: t.Since}
-	}
+	pb.Trouble = troubleToPB(p.Trouble)
 	return pb
+}
+
+func troubleToPB(t *changefeed.Trouble) *adminpb.Trouble {
+	if t == nil {
+		return nil
+	}
+	return &adminpb.Trouble{Stage: string(t.Stage), Code: string(t.Code), Reason: t.Reason, Action: t.Action,
+		Since: t.Since, Bottleneck: troubleToPB(t.Bottleneck)}
+}
+
+func troubleFromPB(t *adminpb.Trouble) *changefeed.Trouble {
+	if t == nil {
+		return nil
+	}
+	return &changefeed.Trouble{Stage: changefeed.Stage(t.Stage), Code: changefeed.Code(t.Code), Reason: t.Reason,
+		Action: t.Action, Since: t.Since, Bottleneck: troubleFromPB(t.Bottleneck)}
 }
 
 func progressFromPB(pb *adminpb.Progress) (changefeed.Progress, error) {
@@ -211,9 +225,7 @@ func progressFromPB(pb *adminpb.Progress) (changefeed.Progress, error) {
 			After: positionFromPB(i.After), History: event.History(i.History), Next: positionFromPB(i.Next),
 			Begun: i.Begun}
 	}
-	if t := pb.Trouble; t != nil {
-		p.Trouble = &changefeed.Trouble{Stage: changefeed.Stage(t.Stage), Code: changefeed.Code(t.Code), Reason: t.Reason, Action: t.Action, Since: t.Since}
-	}
+	p.Trouble = troubleFromPB(pb.Trouble)
 	return p, nil
 }
 

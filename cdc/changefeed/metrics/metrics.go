@@ -92,7 +92,7 @@ func Running(out metric.Scrape, r *worker.Running) {
 	for _, state := range States {
 		set(feedState, metric.Bool(p.State == state), string(state))
 	}
-	if t := p.Trouble; t != nil {
+	for _, t := range p.Trouble.All() {
 		set(feedTrouble, 1, string(t.Stage), string(t.Code))
 	}
 	counter(feedSent, float64(m.Events.Load()))

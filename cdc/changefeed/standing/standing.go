@@ -27,11 +27,9 @@ type Partition struct {
 	Progress changefeed.Progress
 }
 
-// Troubles returns the partition's trouble, and its gap if that is another matter.
+// Troubles returns the partition's trouble with its bottleneck, and its gap if that is another matter.
 func (s *Partition) Troubles(spec *changefeed.Spec) (all []*changefeed.Trouble) {
-	if s.Trouble != nil {
-		all = append(all, s.Trouble)
-	}
+	all = s.Trouble.All()
 	if s.Gap != nil && (s.Trouble == nil || s.Trouble.Code != changefeed.CodeGap) {
 		all = append(all, s.Gap.Trouble(spec))
 	}

@@ -55,6 +55,29 @@ func fallsBehind(s *Signs) *changefeed.Trouble {
 	return t
 }
 
+// slowCopy names the bottleneck of a full sync. Its stages are those of a stream, with the rows in place of the feed.
+func slowCopy(s *Signs) *changefeed.Trouble {
+	if s.Doubt != nil && s.Doubt.Code == changefeed.CodeBrokerThrottled { // a quota for reading
+		return doubtful(s)
+	}
+	copying := *s
+	copying.Figures.WaitSource, copying.SourceBusy = s.WaitRows, s.RowsBusy
+	t := slowStage(&copying)
+	if t != nil && s.Lost == "" { // no other trouble tells of the sync
+		t.Reason = "it is copying a snapshot for a full sync: " + t.Reason
+	}
+	return t
+}
+
+// slowRows is for a source that doesn't say how busy it is: a topic, or a node of release 1.5.0.
+func slowRows(s *Signs) *changefeed.Trouble {
+	return &changefeed.Trouble{
+		Stage: changefeed.StageLogRead, Code: changefeed.CodeSourceSlow,
+		Reason: fmt.Sprintf("it waits for the snapshot's rows %s of the time", percent(s.Figures.WaitSource)),
+		Action: "check the source's nodes: load, disk, network between them and this process",
+	}
+}
+
 // waitsInWriter reports whether much of the lag is in the writer's memory. Until that is full, the worker reads the
 // log to its end and waits for the feed, although the sink is the slower side.
 func waitsInWriter(f *changefeed.Figures) bool {

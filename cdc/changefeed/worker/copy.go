@@ -300,6 +300,7 @@ func (a *attempt) snapshot() error {
 	if err != nil {
 		return ended(a.read, w.sourceError(err))
 	}
+	rows = w.meter.Copy(rows)
 	defer rows.Close()
 	base := *rows.Base()
 	if err := a.sameHistory(&base.Stamp); err != nil {

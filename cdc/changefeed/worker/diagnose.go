@@ -58,6 +58,10 @@ type Signs struct {
 	// SourceBusy is the share of the time in which a link's feed waited for the source. TargetBusy is the share
 	// of the writes' duration in which its target applied them. Each is 0 if it isn't known.
 	SourceBusy, TargetBusy float64
+	// Copying says that a link has been copying a snapshot for hintLag seconds: for its own sink, or beside the stream
+	// for a target behind Kafka. WaitRows and RowsBusy are Figures.WaitSource and SourceBusy for the snapshot's rows.
+	Copying            bool
+	WaitRows, RowsBusy float64
 }
 
 // KeepMoreLog tells an operator how the log can keep a position for longer.
@@ -79,8 +83,8 @@ const (
 )
 
 // Diagnose names what holds a changefeed back. In the state Warning that is a problem. In the state
-// Normal it is the stage that takes most of the time, if the changefeed lags. It returns nil if
-// nothing holds it back, and sets Trouble.Since only for a gap.
+// Normal it is the stage that takes most of the time, if the changefeed lags or copies a snapshot
+// for a target. It returns nil if nothing holds it back, and sets Trouble.Since only for a gap.
 func Diagnose(s *Signs) (changefeed.State, *changefeed.Trouble) {
 	warnings := []func(*Signs) *changefeed.Trouble{atRisk, failing, lost, behind, unsaved, doubtful, fallsBehind}
 	for _, warning := range warnings {
@@ -91,7 +95,7 @@ func Diagnose(s *Signs) (changefeed.State, *changefeed.Trouble) {
 	if s.Gap != nil {
 		return changefeed.Warning, withRates(s, s.Gap)
 	}
-	if s.Figures.LagSeconds < hintLag+s.Linger {
+	if s.Figures.LagSeconds < hintLag+s.Linger && !s.Copying {
 		return changefeed.Normal, nil
 	}
 	return changefeed.Normal, withRates(s, slow(s))
@@ -117,7 +121,16 @@ func trying(s *Signs) *changefeed.Trouble {
 	return t
 }
 
+// lost describes how a lost place is being replaced, and what holds that back.
 func lost(s *Signs) *changefeed.Trouble {
+	t := replacing(s)
+	if t != nil && s.Copying {
+		t.Bottleneck = slow(s)
+	}
+	return t
+}
+
+func replacing(s *Signs) *changefeed.Trouble {
 	switch s.Lost {
 	case "":
 		return nil
@@ -201,6 +214,13 @@ func doubtful(s *Signs) *changefeed.Trouble {
 
 // slow names the stage that takes most of the time.
 func slow(s *Signs) *changefeed.Trouble {
+	if s.Copying {
+		return slowCopy(s)
+	}
+	return slowStage(s)
+}
+
+func slowStage(s *Signs) *changefeed.Trouble {
 	f := &s.Figures
 	share := max(f.Throttled, f.WaitQuota, f.WaitSink, f.Encoding, f.WaitSource)
 	switch {
@@ -215,9 +235,12 @@ func slow(s *Signs) *changefeed.Trouble {
 		}
 	case s.Outage != nil && share == f.WaitSource:
 		return afterOutage(s)
-	case s.Link && share == f.WaitSource && waitsInWriter(f):
+	case s.Copying && share == f.WaitSource && share >= largeShare && s.SourceBusy == 0:
+		return slowRows(s)
+	// A stream waits at the log's end while the writer holds its lag. A snapshot's rows are always there to be read.
+	case !s.Copying && s.Link && share == f.WaitSource && waitsInWriter(f):
 		return heldUpBySink(s)
-	case s.TargetBusy == 0 && share == f.WaitSource && writesTakeLong(s):
+	case !s.Copying && s.TargetBusy == 0 && share == f.WaitSource && writesTakeLong(s):
 		return longWrite(s)
 	case share < largeShare:
 		return nil

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 	"testing"
@@ -116,6 +117,39 @@ func TestDiagnose(t *testing.T) {
 				t.Fatalf("%s, %+v", state, got)
 			}
 		})
+	}
+}
+
+// A full sync has a stream's bottlenecks, with or without a lag.
+func TestDiagnoseFullSync(t *testing.T) {
+	type figures = changefeed.Figures
+	for _, c := range []struct {
+		code  changefeed.Code
+		signs Signs
+	}{
+		{"", Signs{}},
+		{changefeed.CodeBrokerThrottled, Signs{Figures: figures{Throttled: 0.9, WaitSink: 1}}},
+		{changefeed.CodeBrokerThrottled, Signs{WaitRows: 1, Doubt: &changefeed.Error{Code: changefeed.CodeBrokerThrottled}}},
+		{changefeed.CodeBrokerSlow, Signs{Broker: true, Figures: figures{WaitSink: 0.9}}},
+		{changefeed.CodeBandwidth, Signs{BudgetTotal: 1 << 20, Figures: figures{WaitQuota: 0.9}}},
+		{changefeed.CodeDecode, Signs{Figures: figures{Encoding: 0.8}}},
+		{changefeed.CodeSinkSlow, Signs{TargetBusy: 0.9, Figures: figures{WaitSink: 0.9}}},
+		{changefeed.CodeLineSlow, Signs{TargetBusy: 0.1, Figures: figures{WaitSink: 0.9}}},
+		{changefeed.CodeLineSlow, Signs{WaitRows: 0.9, RowsBusy: 0.1, SourceBusy: 1}},
+		{changefeed.CodeSourceSlow, Signs{WaitRows: 0.9, RowsBusy: 0.9, TargetBusy: 0.1, Figures: figures{Buffered: 1}}},
+		{changefeed.CodeSourceSlow, Signs{WaitRows: 0.9, SinkCall: time.Minute}},
+	} {
+		s := c.signs
+		s.Link, s.Copying, s.Figures.HeadroomBytes = true, true, -1
+		s.Figures.WaitSource = 1 // an idle stream's
+		code := func(t *changefeed.Trouble) changefeed.Code { return cmp.Or(t, new(changefeed.Trouble)).Code }
+		if _, got := Diagnose(&s); code(got) != c.code {
+			t.Errorf("beside the stream: got %+v, want %s", got, c.code)
+		}
+		s.Lost, s.FullSync = "it needs a full sync", true
+		if _, got := Diagnose(&s); code(got) != changefeed.CodeNeedsSync || code(got.Bottleneck) != c.code {
+			t.Errorf("in place of the stream: got %+v with %+v, want %s", got, got.Bottleneck, c.code)
+		}
 	}
 }
 

@@ -189,6 +189,9 @@ func (f *feedRows) Next(ctx context.Context) (*event.Event, event.Names, error) 
 	return f.reader.Next()
 }
 
+// Spent is for changefeed.Meter.Copy.
+func (f *feedRows) Spent() (reading, checking time.Duration) { return f.reader.Spent() }
+
 func (f *feedRows) Close() error {
 	f.cancel()
 	return f.reader.Close()

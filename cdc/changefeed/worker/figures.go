@@ -8,12 +8,13 @@ import (
 
 // sample holds the values of a meter at one moment.
 type sample struct {
-	at             time.Time
-	events, bytes  uint64
-	retries        uint64
-	waits          [5]int64
-	calls, nanos   int64
-	source, target int64
+	at                 time.Time
+	events, bytes      uint64
+	retries            uint64
+	waits              [5]int64
+	calls, nanos       int64
+	source, target     int64
+	waitRows, readRows int64
 }
 
 // window holds the samples of about the last ten seconds.
@@ -24,12 +25,13 @@ type window struct {
 
 // add adds a sample. source is the duration so far of a wait for the feed that is still going on.
 func (w *window) add(now time.Time, m *changefeed.Meter, source time.Duration) {
+	waitRows, readRows := m.RowsBefore(now)
 	w.samples[w.n%len(w.samples)] = sample{
 		at: now, events: m.Events.Load(), bytes: m.Bytes.Load(), retries: m.Retries.Load(),
 		waits: [5]int64{m.WaitSource.Load() + int64(source), m.Encoding.Load(), m.WaitQuota.Load(), m.WaitSink.Load(),
 			m.ThrottledBefore(now)},
 		calls: m.SinkCalls.Load(), nanos: m.SinkNanos.Load(),
-		source: m.SourceNanos.Load(), target: m.TargetNanos.Load(),
+		source: m.SourceNanos.Load(), target: m.TargetNanos.Load(), waitRows: waitRows, readRows: readRows,
 	}
 	w.n++
 }
@@ -63,6 +65,15 @@ func (w *window) busy() (source, target float64) {
 		target = min(float64(newest.target-oldest.target)/float64(writing), 1)
 	}
 	return source, target
+}
+
+// rows returns Signs.WaitRows and Signs.RowsBusy over the window.
+func (w *window) rows() (wait, busy float64) {
+	newest, oldest := w.ends()
+	share := func(nanos int64) float64 {
+		return min(float64(max(nanos, 0))/float64(max(newest.at.Sub(oldest.at), 1)), 1)
+	}
+	return share(newest.waitRows - oldest.waitRows), share(newest.readRows - oldest.readRows)
 }
 
 func (w *window) ends() (newest, oldest *sample) {

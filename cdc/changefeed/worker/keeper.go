@@ -15,6 +15,7 @@ import (
 type keeper struct {
 	window   window
 	trying   time.Time // since when the sink has repeated a request; zero if it doesn't
+	copying  time.Time // since when a link has copied snapshots; zero if it doesn't
 	trend    trend
 	slipping slipping
 	stall    stall
@@ -49,7 +50,7 @@ func (w *worker) keep(ctx context.Context) {
 
 // saveDue reports whether to save. A changed state or problem is saved at once, and so is any state
 // while saves fail: only a save tells that they work again. A checkpoint that events moved is saved
-// soon, unless there were too many saves lately. Otherwise a save is only a sign of life.
+// soon, and so are a full sync's figures, unless there were too many saves lately. Otherwise a save is only a sign of life.
 func (w *worker) saveDue(p *changefeed.Progress, now time.Time) bool {
 	k := &w.keeper
 	since := now.Sub(k.savedAt)
@@ -67,7 +68,7 @@ func (w *worker) saveDue(p *changefeed.Progress, now time.Time) bool {
 	case k.saved.Trouble != nil && (p.Trouble == nil || p.Trouble.Code != k.saved.Trouble.Code):
 		return since >= w.o.SaveEvery // people read an outdated diagnosis
 	case p.Chain != k.saved.Chain, p.Figures.LagEntries > 0 && p.Figures.LagSeconds > 0, misleads(&k.saved, p),
-		!slices.Equal(p.MaskMatches, k.saved.MaskMatches):
+		!slices.Equal(p.MaskMatches, k.saved.MaskMatches), !k.copying.IsZero():
 		return since >= w.o.SaveEvery && k.paidFor.Sub(now) <= (savesInARow-1)*w.o.SavesEvery
 	}
 	return since >= w.o.RestEvery
@@ -206,8 +207,10 @@ func (w *worker) observe(now time.Time) *changefeed.Progress {
 		p.Uncompacted = *topic
 	}
 	p.State, p.Trouble = Diagnose(&signs)
-	if t := p.Trouble; t != nil && w.spec.Inbound() {
-		t.Action = cmp.Or(inboundActions[t.Code], t.Action)
+	if w.spec.Inbound() {
+		for _, t := range p.Trouble.All() {
+			t.Action = cmp.Or(inboundActions[t.Code], t.Action)
+		}
 	}
 	w.setTroubleSince(&p, &health, now)
 	p.Owner, p.Epoch, p.Generation, p.Updated = w.o.Process, w.claim.Epoch(), w.spec.Generation, now.UnixNano()
@@ -228,7 +231,20 @@ func (w *worker) trying(now time.Time) (*changefeed.Error, time.Duration) {
 	return e, now.Sub(*since)
 }
 
-// setTroubleSince fills in when the trouble began.
+// copying reports whether the worker has been copying snapshots for long enough that a slow stage is reported.
+func (w *worker) copying(now time.Time) bool {
+	since := &w.keeper.copying
+	if !w.meter.Copying() {
+		*since = time.Time{}
+		return false
+	}
+	if since.IsZero() {
+		*since = now
+	}
+	return now.Sub(*since).Seconds() >= hintLag
+}
+
+// setTroubleSince fills in when the trouble began. A bottleneck counts from then too.
 func (w *worker) setTroubleSince(p *changefeed.Progress, h *health, now time.Time) {
 	if p.Trouble == nil || p.Trouble.Since != 0 {
 		return
@@ -242,6 +258,7 @@ func (w *worker) setTroubleSince(p *changefeed.Progress, h *health, now time.Tim
 	default:
 		p.Trouble.Since = now.UnixNano()
 	}
+	p.Trouble.Cause().Since = p.Trouble.Since
 }
 
 // quiet is the longest time for which a live feed sends neither events nor bookmarks. Log entries
@@ -287,6 +304,8 @@ func (w *worker) measure(now time.Time, l *lag, head *changefeed.Head, headAt ti
 	if s.Link = w.spec.IsLink(); s.Link {
 		f.RoundTripSeconds = (w.meter.ToSource.Estimate() + w.meter.ToSink.Estimate()).Seconds()
 		s.SourceBusy, s.TargetBusy = k.window.busy()
+		s.Copying = w.copying(now)
+		s.WaitRows, s.RowsBusy = k.window.rows()
 		s.FallsBehind = k.slipping.observe(now, f.LagSeconds)
 	}
 	if s.Linger = time.Duration(w.meter.Linger.Load()).Seconds(); f.LagSeconds < s.Linger+1 {

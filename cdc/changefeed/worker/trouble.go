@@ -67,7 +67,7 @@ var inboundActions = map[changefeed.Code]string{
 	changefeed.CodeLogCompacted: "nothing now, a full sync follows if the producer runs; let the log's topic keep more " +
 		"(retention.ms, retention.bytes)",
 	changefeed.CodeSourceSlow: "check the brokers, their quota (consumer_byte_rate), " +
-		"and the network between them and this process",
+		"and the network between them and this process; during a full sync, also run zankv-cdc doctor in the source",
 }
 
 // troubleOf converts an error for people.

@@ -1762,6 +1762,7 @@ type SnapshotRows struct {
 	// With SnapshotBase.checksums it is the CRC-32C over the same, in 4 bytes, little-endian.
 	Digest        []byte `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`
 	PlainSize     uint32 `protobuf:"varint,4,opt,name=plain_size,json=plainSize,proto3" json:"plain_size,omitempty"` // if it isn't 0, event is compressed with zstd, and had this size for the digest
+	ReadingNs     int64  `protobuf:"varint,5,opt,name=reading_ns,json=readingNs,proto3" json:"reading_ns,omitempty"` // as in Batch
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1820,6 +1821,13 @@ func (x *SnapshotRows) GetDigest() []byte {
 func (x *SnapshotRows) GetPlainSize() uint32 {
 	if x != nil {
 		return x.PlainSize
+	}
+	return 0
+}
+
+func (x *SnapshotRows) GetReadingNs() int64 {
+	if x != nil {
+		return x.ReadingNs
 	}
 	return 0
 }
@@ -2520,13 +2528,15 @@ const file_feed_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x12.zankv.feed.v1.GapR\x05value:\x028\x01\"3\n" +
 	"\x03Gap\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x10R\x05after\x12\x16\n" +
-	"\x06before\x18\x02 \x01(\x10R\x06before\"q\n" +
+	"\x06before\x18\x02 \x01(\x10R\x06before\"\x90\x01\n" +
 	"\fSnapshotRows\x12\x14\n" +
 	"\x05event\x18\x01 \x01(\fR\x05event\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x16\n" +
 	"\x06digest\x18\x03 \x01(\fR\x06digest\x12\x1d\n" +
 	"\n" +
-	"plain_size\x18\x04 \x01(\rR\tplainSize\"x\n" +
+	"plain_size\x18\x04 \x01(\rR\tplainSize\x12\x1d\n" +
+	"\n" +
+	"reading_ns\x18\x05 \x01(\x03R\treadingNs\"x\n" +
 	"\vSnapshotEnd\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x12\n" +

@@ -23,7 +23,7 @@ func syncLine(p syncer.Progress) string {
 		text += "in step"
 	}
 	text += fmt.Sprintf("; %s events/s, %s/s", term.Rate(p.EventsPerSecond), bytesize.Text(p.BytesPerSecond))
-	if t := p.Trouble; t != nil {
+	for _, t := range p.Trouble.All() {
 		text += fmt.Sprintf("; %s: %s", t.Stage, t.Code)
 	}
 	return term.Plain(text)

@@ -248,7 +248,7 @@ func writeFlows(w io.Writer, all []status.Way) error {
 			roundTrip = fmt.Sprintf("%.0f ms", math.Ceil(1000*way.RoundTripSeconds))
 		}
 		if way.Trouble != nil {
-			trouble = string(way.Trouble.Code)
+			trouble = string(way.Trouble.Cause().Code)
 		}
 		t.Row(fmt.Sprintf("%s: %s to %s", way.Namespace, way.From, way.To), roundTrip,
 			bytesize.Text(int64(way.BytesPerSecond))+"/s", fmt.Sprintf("%.0f", way.EventsPerSecond), trouble)

@@ -112,8 +112,8 @@ func (c *Console) listFeeds(ctx context.Context, v *visit, namespaces []string) 
 		}
 		for i := range all {
 			row := feedRowOf(&all[i], nodes[0], time.Now())
-			if row.Trouble != nil {
-				row.Trouble.Action = c.withAddresses(row.Trouble.Action)
+			for _, t := range row.Trouble.All() {
+				t.Action = c.withAddresses(t.Action)
 			}
 			rows = append(rows, row)
 		}

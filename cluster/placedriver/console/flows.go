@@ -115,7 +115,7 @@ func flowOfFeed(r *feedRow, links []link) flow {
 		f.Level = string(health.Warning)
 	}
 	if r.Trouble != nil {
-		f.State = string(r.Trouble.Code)
+		f.State = string(r.Trouble.Cause().Code)
 	}
 	for _, l := range links {
 		if l.Incoming == r.inbound && r.leadsTo(l.Cluster) {

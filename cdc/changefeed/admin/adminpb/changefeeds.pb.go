@@ -1243,6 +1243,7 @@ type Trouble struct {
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	Action        string                 `protobuf:"bytes,4,opt,name=action,proto3" json:"action,omitempty"`
 	Since         int64                  `protobuf:"varint,5,opt,name=since,proto3" json:"since,omitempty"`
+	Bottleneck    *Trouble               `protobuf:"bytes,6,opt,name=bottleneck,proto3" json:"bottleneck,omitempty"` // of the full sync that the trouble describes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1310,6 +1311,13 @@ func (x *Trouble) GetSince() int64 {
 		return x.Since
 	}
 	return 0
+}
+
+func (x *Trouble) GetBottleneck() *Trouble {
+	if x != nil {
+		return x.Bottleneck
+	}
+	return nil
 }
 
 type Figures struct {
@@ -2246,13 +2254,16 @@ const file_changefeeds_proto_rawDesc = "" +
 	"\n" +
 	"last_after\x18\x06 \x01(\v2\x1d.zankv.changefeed.v1.PositionR\tlastAfter\x12\x14\n" +
 	"\x05found\x18\a \x01(\x03R\x05found\x12\x10\n" +
-	"\x03why\x18\b \x01(\tR\x03why\"y\n" +
+	"\x03why\x18\b \x01(\tR\x03why\"\xb7\x01\n" +
 	"\aTrouble\x12\x14\n" +
 	"\x05stage\x18\x01 \x01(\tR\x05stage\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x16\n" +
 	"\x06action\x18\x04 \x01(\tR\x06action\x12\x14\n" +
-	"\x05since\x18\x05 \x01(\x03R\x05since\"\xc0\x04\n" +
+	"\x05since\x18\x05 \x01(\x03R\x05since\x12<\n" +
+	"\n" +
+	"bottleneck\x18\x06 \x01(\v2\x1c.zankv.changefeed.v1.TroubleR\n" +
+	"bottleneck\"\xc0\x04\n" +
 	"\aFigures\x12\x1f\n" +
 	"\vlag_entries\x18\x01 \x01(\x04R\n" +
 	"lagEntries\x12\x1b\n" +
@@ -2420,30 +2431,31 @@ var file_changefeeds_proto_depIdxs = []int32{
 	0,  // 19: zankv.changefeed.v1.Gap.after:type_name -> zankv.changefeed.v1.Position
 	0,  // 20: zankv.changefeed.v1.Gap.through:type_name -> zankv.changefeed.v1.Position
 	0,  // 21: zankv.changefeed.v1.Gap.last_after:type_name -> zankv.changefeed.v1.Position
-	1,  // 22: zankv.changefeed.v1.CreateRequest.spec:type_name -> zankv.changefeed.v1.Spec
-	6,  // 23: zankv.changefeed.v1.UpdateRequest.filter:type_name -> zankv.changefeed.v1.Filter
-	7,  // 24: zankv.changefeed.v1.ListResponse.changefeeds:type_name -> zankv.changefeed.v1.Changefeed
-	14, // 25: zankv.changefeed.v1.Changefeeds.Create:input_type -> zankv.changefeed.v1.CreateRequest
-	15, // 26: zankv.changefeed.v1.Changefeeds.Update:input_type -> zankv.changefeed.v1.UpdateRequest
-	16, // 27: zankv.changefeed.v1.Changefeeds.Pause:input_type -> zankv.changefeed.v1.PauseRequest
-	17, // 28: zankv.changefeed.v1.Changefeeds.Resume:input_type -> zankv.changefeed.v1.ResumeRequest
-	18, // 29: zankv.changefeed.v1.Changefeeds.Remove:input_type -> zankv.changefeed.v1.RemoveRequest
-	20, // 30: zankv.changefeed.v1.Changefeeds.List:input_type -> zankv.changefeed.v1.ListRequest
-	22, // 31: zankv.changefeed.v1.Changefeeds.Get:input_type -> zankv.changefeed.v1.GetRequest
-	23, // 32: zankv.changefeed.v1.Changefeeds.SetCheckpoint:input_type -> zankv.changefeed.v1.SetCheckpointRequest
-	7,  // 33: zankv.changefeed.v1.Changefeeds.Create:output_type -> zankv.changefeed.v1.Changefeed
-	7,  // 34: zankv.changefeed.v1.Changefeeds.Update:output_type -> zankv.changefeed.v1.Changefeed
-	7,  // 35: zankv.changefeed.v1.Changefeeds.Pause:output_type -> zankv.changefeed.v1.Changefeed
-	7,  // 36: zankv.changefeed.v1.Changefeeds.Resume:output_type -> zankv.changefeed.v1.Changefeed
-	19, // 37: zankv.changefeed.v1.Changefeeds.Remove:output_type -> zankv.changefeed.v1.RemoveResponse
-	21, // 38: zankv.changefeed.v1.Changefeeds.List:output_type -> zankv.changefeed.v1.ListResponse
-	7,  // 39: zankv.changefeed.v1.Changefeeds.Get:output_type -> zankv.changefeed.v1.Changefeed
-	7,  // 40: zankv.changefeed.v1.Changefeeds.SetCheckpoint:output_type -> zankv.changefeed.v1.Changefeed
-	33, // [33:41] is the sub-list for method output_type
-	25, // [25:33] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	12, // 22: zankv.changefeed.v1.Trouble.bottleneck:type_name -> zankv.changefeed.v1.Trouble
+	1,  // 23: zankv.changefeed.v1.CreateRequest.spec:type_name -> zankv.changefeed.v1.Spec
+	6,  // 24: zankv.changefeed.v1.UpdateRequest.filter:type_name -> zankv.changefeed.v1.Filter
+	7,  // 25: zankv.changefeed.v1.ListResponse.changefeeds:type_name -> zankv.changefeed.v1.Changefeed
+	14, // 26: zankv.changefeed.v1.Changefeeds.Create:input_type -> zankv.changefeed.v1.CreateRequest
+	15, // 27: zankv.changefeed.v1.Changefeeds.Update:input_type -> zankv.changefeed.v1.UpdateRequest
+	16, // 28: zankv.changefeed.v1.Changefeeds.Pause:input_type -> zankv.changefeed.v1.PauseRequest
+	17, // 29: zankv.changefeed.v1.Changefeeds.Resume:input_type -> zankv.changefeed.v1.ResumeRequest
+	18, // 30: zankv.changefeed.v1.Changefeeds.Remove:input_type -> zankv.changefeed.v1.RemoveRequest
+	20, // 31: zankv.changefeed.v1.Changefeeds.List:input_type -> zankv.changefeed.v1.ListRequest
+	22, // 32: zankv.changefeed.v1.Changefeeds.Get:input_type -> zankv.changefeed.v1.GetRequest
+	23, // 33: zankv.changefeed.v1.Changefeeds.SetCheckpoint:input_type -> zankv.changefeed.v1.SetCheckpointRequest
+	7,  // 34: zankv.changefeed.v1.Changefeeds.Create:output_type -> zankv.changefeed.v1.Changefeed
+	7,  // 35: zankv.changefeed.v1.Changefeeds.Update:output_type -> zankv.changefeed.v1.Changefeed
+	7,  // 36: zankv.changefeed.v1.Changefeeds.Pause:output_type -> zankv.changefeed.v1.Changefeed
+	7,  // 37: zankv.changefeed.v1.Changefeeds.Resume:output_type -> zankv.changefeed.v1.Changefeed
+	19, // 38: zankv.changefeed.v1.Changefeeds.Remove:output_type -> zankv.changefeed.v1.RemoveResponse
+	21, // 39: zankv.changefeed.v1.Changefeeds.List:output_type -> zankv.changefeed.v1.ListResponse
+	7,  // 40: zankv.changefeed.v1.Changefeeds.Get:output_type -> zankv.changefeed.v1.Changefeed
+	7,  // 41: zankv.changefeed.v1.Changefeeds.SetCheckpoint:output_type -> zankv.changefeed.v1.Changefeed
+	34, // [34:42] is the sub-list for method output_type
+	26, // [26:34] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_changefeeds_proto_init() }

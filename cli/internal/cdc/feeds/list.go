@@ -22,6 +22,9 @@ func List(w io.Writer, all []Status, now time.Time) error {
 		cause := term.None
 		if trouble := standing.Worst(standings); trouble != nil {
 			cause = fmt.Sprintf("%s: %s", trouble.Stage, trouble.Code)
+			if b := trouble.Bottleneck; b != nil {
+				cause += fmt.Sprintf(", %s: %s", b.Stage, b.Code)
+			}
 		}
 		t.Row(s.Spec.ID, s.Spec.Namespace, string(standing.State(s, standings)), cause, fmt.Sprint(total.LagEntries), term.Seconds(total.LagSeconds), term.Time(total.Time),
 			fmt.Sprintf("%d of %d", total.Owned, standing.Count(s)), runner(&s.Spec), s.Spec.SinkURI, term.Rate(total.EventsPerSecond), bytesize.Text(total.BytesPerSecond))

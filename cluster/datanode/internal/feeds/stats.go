@@ -124,6 +124,9 @@ func infoOf(r *worker.Running) resp.InfoField {
 		r.Meter.Retries.Load(), r.Meter.Buffered.Load())
 	if t := p.Trouble; t != nil {
 		text += fmt.Sprintf(",stage=%s,code=%s", t.Stage, t.Code)
+		if t.Bottleneck != nil {
+			text += ",bottleneck=" + string(t.Bottleneck.Code)
+		}
 	}
 	return resp.InfoField{
 		Name: "changefeed_" + r.Feed + "_" + metrics.PartitionName(r.Namespace, r.Partition), Value: text,
@@ -136,13 +139,20 @@ func (sv *Service) runningFor(mayRead func(namespace string) bool) []worker.Runn
 	all := sv.running()
 	for i := range all {
 		if t := all[i].Progress.Trouble; t != nil && !mayRead(all[i].Namespace) {
-			all[i].Progress.Trouble = &changefeed.Trouble{
-				Stage: t.Stage, Code: t.Code, Since: t.Since,
-				Reason: "only those who may read the namespace see the reason", Action: "run zankv-cdc doctor",
-			}
+			all[i].Progress.Trouble = withoutText(t)
 		}
 	}
 	return all
+}
+
+func withoutText(t *changefeed.Trouble) *changefeed.Trouble {
+	if t == nil {
+		return nil
+	}
+	return &changefeed.Trouble{
+		Stage: t.Stage, Code: t.Code, Since: t.Since, Bottleneck: withoutText(t.Bottleneck),
+		Reason: "only those who may read the namespace see the reason", Action: "run zankv-cdc doctor",
+	}
 }
 
 // Stats returns the section cdc of /stats.
