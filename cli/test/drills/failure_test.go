@@ -142,9 +142,9 @@ func (d *drill) remove(prefix string) {
 
 // replay checks that loss --replay sends each key that it safely can, and names the others. A key that is as
 // the unsent writes would leave it needs neither.
-func (d *drill) replay(command string) (said string) {
+func (d *drill) replay(command string) {
 	p := d.run(command, 0, 1, 5)
-	said = p.String()
+	said := p.String()
 	if unchecked := strings.Contains(said, "not checked: \""); unchecked && p.code == 0 || !unchecked && p.code == 5 {
 		d.Fatalf("exit code %d; a list wasn't checked: %t", p.code, unchecked)
 	}
@@ -161,7 +161,6 @@ func (d *drill) replay(command string) (said string) {
 		}
 	}
 	d.must(d.differences(d.primary))
-	return said
 }
 
 // onlyLists reports whether loss lists only one op for a key. PERSIST says nothing of the content that it leaves.

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -54,14 +53,6 @@ func (d *drill) sellByTutorial() {
 			p.Do(d.ctx, "xadd", stream, fmt.Sprint(d.sales, "-1"), "paid", 1)
 			return p.Expire(d.ctx, stream, 24*time.Hour).Err()
 		}))(d)
-	}
-}
-
-// addLeftEvents follows the advice of loss --replay, which sends the tutorial's orders, and names their streams.
-func (d *drill) addLeftEvents(said string) {
-	left := regexp.MustCompile(`"(orders:\{(\d+)\}:paid)".*add its missing entries with XADD`)
-	for _, m := range left.FindAllStringSubmatch(said, -1) {
-		d.do(fmt.Sprintf("xadd %s %s-1 paid 1; expire %[1]s 86400", m[1], m[2]))
 	}
 }
 

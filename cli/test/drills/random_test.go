@@ -227,7 +227,7 @@ func (d *drill) salvage() {
 		return
 	}
 	d.mayGrow(d.primary)
-	d.addLeftEvents(d.replay(strings.Replace(d.command("--replay"), "unsent.jsonl", file, 1)))
+	d.replay(strings.Replace(d.command("--replay"), "unsent.jsonl", file, 1))
 }
 
 // TestRunbook goes each way from "the primary is gone" to "back on the primary".

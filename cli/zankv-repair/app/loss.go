@@ -37,8 +37,8 @@ With three or more clusters, it also lists the writes that the cluster has recei
 survivor takes that cluster's changes too. So if a dead cluster fed two others, one of them shows what the other
 lacks.
 
---replay sends the missing writes as new writes, for the keys that nobody has written in the survivor since. Repair
-the other keys with diff and apply.
+--replay sends the missing writes as new writes, for the keys that nobody has written in the survivor since. It sends
+a stream only if the survivor lacks it. Repair the other keys with diff and apply.
 
 Examples:
    zankv-repair loss --nodes 10.1.0.1:12382 --survivor 10.2.0.1:12382

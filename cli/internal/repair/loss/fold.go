@@ -15,6 +15,9 @@ import (
 
 var errNoBase = errors.New("its writes change content that the survivor doesn't have; a syncer or diff brings the key")
 
+// errStream is a refusal, because a changefeed would get all entries of the stream again, and not only the missing ones.
+var errStream = errors.New("it is a stream that the survivor has too: add its missing entries with XADD")
+
 // decisive returns the writes that decide a key's content, and whether they build on its earlier content.
 func decisive(writes []*Write) (_ []*Write, partial bool) {
 	if at := writes[len(writes)-1].Line.Mutation.ExpireAt; at != 0 && at <= time.Now().UnixMilli() {
@@ -47,6 +50,9 @@ func after(key []byte, now *apply.Content, writes []*Write) (next apply.Content,
 		if err != nil {
 			return next, err
 		}
+		if v.Type == event.TypeStream {
+			return next, errStream
+		}
 		fold.Apply(row(key, &v, now.ExpireAt, writes[0].Line.Mutation.Type))
 	}
 	for _, w := range writes {
@@ -59,10 +65,24 @@ func after(key []byte, now *apply.Content, writes []*Write) (next apply.Content,
 		return next, fmt.Errorf("its writes don't fit its content: %w", err)
 	}
 	meta, ok := fold.Get(key)
-	if !ok || meta.Expired(time.Now().UnixMilli()) {
+	switch {
+	case !ok || meta.Expired(time.Now().UnixMilli()):
 		return next, nil
+	case meta.Type == event.TypeStream && !hasFirstRow(&fold, key):
+		return next, errNoBase
 	}
-	return apply.Content{Dump: dump(&fold, key, &meta), ExpireAt: meta.ExpireAt}, nil
+	next.ExpireAt = meta.ExpireAt
+	next.Dump, err = apply.Dump(&fold, key)
+	return next, err
+}
+
+// hasFirstRow reports whether a stream has the row 0-0, which only its creation writes.
+func hasFirstRow(fold *event.Fold, key []byte) bool {
+	for e := range fold.Elements(key) {
+		id, ok := event.ParseSub(e.Sub)
+		return ok && id == event.StreamID{}
+	}
+	return false
 }
 
 // row returns a mutation that writes a value. A string becomes a bitmap if the first missing write
@@ -89,35 +109,4 @@ func row(key []byte, v *rdb.Value, expireAt int64, first event.Type) *event.Muta
 		}
 	}
 	return m
-}
-
-// dump returns a folded key in Redis's serialised form.
-func dump(fold *event.Fold, key []byte, meta *event.Meta) []byte {
-	all := slices.Collect(fold.Elements(key))
-	switch meta.Type {
-	case event.TypeString, event.TypeJSON:
-		w := rdb.Begin(nil, meta.Type, 0)
-		w.Value(meta.Type, meta.Value)
-		return w.End()
-	case event.TypeBitmap:
-		value := make([]byte, meta.Count)
-		for _, e := range all {
-			copy(value[int(binary.BigEndian.Uint32(e.Sub))*event.SegmentBytes:], e.Value)
-		}
-		w := rdb.Begin(nil, event.TypeString, 0)
-		w.String(value)
-		return w.End()
-	}
-	w := rdb.Begin(nil, meta.Type, uint64(len(all)))
-	if meta.Type == event.TypeHash && slices.ContainsFunc(all, func(e event.Folded) bool { return e.Score != 0 }) {
-		w = rdb.BeginFields(nil, uint64(len(all)))
-	}
-	for _, e := range all {
-		if meta.Type == event.TypeList {
-			w.String(e.Value)
-			continue
-		}
-		w.Item(meta.Type, e.Sub, e.Value, e.Score)
-	}
-	return w.End()
 }

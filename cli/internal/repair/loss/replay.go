@@ -143,10 +143,13 @@ func (r *Replay) expiredContents(ctx context.Context, keys [][]byte) (map[string
 	return all, r.Database.survivor.Rows(ctx, keys, func(k *contents.KeyRows) error {
 		key, rows := k.Key, new(event.Fold)
 		rows.Event(&event.Event{Mutations: k.Rows})
-		if meta, ok := rows.Get(key); ok && meta.Type != event.TypeStream {
-			all[string(key)] = &apply.Content{Dump: dump(rows, key, &meta), ExpireAt: meta.ExpireAt}
+		meta, ok := rows.Get(key)
+		if !ok || meta.Type == event.TypeStream { // no write of a stream is sent on top of old content
+			return nil
 		}
-		return nil
+		dump, err := apply.Dump(rows, key)
+		all[string(key)] = &apply.Content{Dump: dump, ExpireAt: meta.ExpireAt}
+		return err
 	})
 }
 
@@ -176,6 +179,10 @@ func (r *Replay) decide(key []byte, writes []*Write, is *contents.State, now app
 	if err != nil {
 		return nil, err.Error()
 	}
+	// An outbox's entries count although their stream is gone, and no content would bring them to a changefeed.
+	if next.Dump == nil && slices.ContainsFunc(writes, func(w *Write) bool { return w.Line.Mutation.Op == event.OpXSet }) {
+		return nil, "it is a stream that has expired or was removed: if you need its missing entries, add them with XADD"
+	}
 	return next.Replace(key, now), ""
 }
 
@@ -187,8 +194,6 @@ func obstacle(survivor string, newest contents.Version, writes []*Write) string 
 		return fmt.Sprintf("%s has a later write, of %s by %s", survivor, at, newest.Cluster)
 	case newest == writes[0].Version:
 		return "a syncer is delivering its writes"
-	case slices.ContainsFunc(writes, func(w *Write) bool { return w.Line.Mutation.Type == event.TypeStream }):
-		return "it is a stream: add its missing entries with XADD"
 	}
 	return ""
 }

@@ -20,13 +20,19 @@ func replayed(key []byte, is *contents.State, now *apply.Content, writes []*Writ
 	last := &writes[len(writes)-1].Line.Mutation
 	if now.Dump != nil {
 		var err error
-		if v, err = rdb.Decode(now.Dump, apply.MaxPayload); err != nil || v.Type == event.TypeStream {
+		if v, err = rdb.Decode(now.Dump, apply.MaxPayload); err != nil {
 			return false, false
+		}
+		if v.Type == event.TypeStream { // Replay sends only one that its missing writes have created
+			sent, err := after(key, &apply.Content{}, writes)
+			return err == nil && sent.Equal(now), true
 		}
 		var fold event.Fold
 		fold.Apply(row(key, &v, now.ExpireAt, last.Type))
-		meta, _ := fold.Get(key)
-		has = apply.Content{Dump: dump(&fold, key, &meta), ExpireAt: now.ExpireAt}
+		if has.Dump, err = apply.Dump(&fold, key); err != nil {
+			return false, false
+		}
+		has.ExpireAt = now.ExpireAt
 	}
 	if _, partial := decisive(writes); partial && last.Type == event.TypeList {
 		fits, proven = hasEnds(v.Items, writes)

@@ -1,11 +1,11 @@
 package undo
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
-	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cluster/command/rdb"
 )
@@ -20,23 +20,8 @@ func (c *content) dump() ([]byte, error) {
 	case c.body.dump != nil:
 		return c.body.dump, nil
 	}
-	fold := &c.body.fold
-	meta, _ := fold.Get(nil)
-	if c.kind == event.TypeStream {
-		return dumpStream(meta.Value, fold)
-	}
-	w := rdb.Begin(nil, c.kind, max(meta.Count, 1))
-	switch meta.Type {
-	case event.TypeList:
-		for e := range fold.Elements(nil) {
-			w.String(e.Value)
-		}
-	case event.TypeBitmap:
-		w.String(pitr.Bitmap(fold, nil, meta.Count))
-	default:
-		w.Value(c.kind, meta.Value)
-	}
-	return w.End(), fold.Err()
+	dump, err := apply.Dump(&c.body.fold, nil)
+	return dump, cmp.Or(err, c.body.fold.Err())
 }
 
 func (c *content) dumpElements() []byte {
@@ -49,20 +34,6 @@ func (c *content) dumpElements() []byte {
 		w.Item(c.kind, []byte(name), []byte(c.elements[name].value), c.elements[name].score)
 	}
 	return w.End()
-}
-
-func dumpStream(state []byte, fold *event.Fold) ([]byte, error) {
-	w, stream, err := rdb.BeginStream(nil, state)
-	if err != nil {
-		return nil, err
-	}
-	for e := range fold.Elements(nil) {
-		if err := stream.Row(e.Sub, e.Value); err != nil {
-			return nil, err
-		}
-	}
-	err = stream.End()
-	return w.End(), err
 }
 
 // contentOf decodes a key that was read from the cluster.
