@@ -97,8 +97,15 @@ func TestApplyResumes(t *testing.T) {
 
 // onRequest calls f before a tool sends a text. An error fails the connection.
 func (s *site) onRequest(text string, f func() error) {
+	s.dial = s.office.Dial
+	s.alsoOnRequest(text, f)
+}
+
+// alsoOnRequest is onRequest, but keeps the earlier calls.
+func (s *site) alsoOnRequest(text string, f func() error) {
+	dial := s.dial
 	s.dial = func(ctx context.Context, address string) (net.Conn, error) {
-		conn, err := s.office.Dial(ctx, address)
+		conn, err := dial(ctx, address)
 		return watched{conn, text, f}, err
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
+	"github.com/zankv/zankv/cli/internal/repair/undo"
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
@@ -36,7 +37,7 @@ func applyCommand() *cli.Command {
 		Description: `Writes each key in one cluster, as a client would, and waits until the syncer has replicated
 it to the other one. Taking the side that gets the writes always succeeds, and loses no write of its clients. Any
 other key that has changed since the plan was made is left and named, and the exit code is 6. A plan of
-undo needs one cluster, and no syncer.
+undo needs one cluster, and no syncer. In a hash, set or sorted set, it leaves only the elements that have changed.
 
 The losing content is saved first, in FILE.undo. That is a plan, too: apply FILE.undo brings the content back.
 If apply ends early, run it again to resume.
@@ -73,6 +74,7 @@ func runApply(c *cli.Context) error {
 	}
 	a := &applying{c: c, path: c.Args().First()}
 	defer a.close()
+	a.sequel.Warn = func(text string) { program.Warn(c.App, term.Plain(text)) }
 	counts, further, err := a.countPlan(c.App.ErrWriter)
 	if err == nil {
 		err = a.open(counts[plan.TakeA]+counts[plan.TakeB] == 0)
@@ -113,6 +115,7 @@ type applying struct {
 	sides   apply.Sides // of the plan's namespace
 	through int
 	back    takingBack
+	sequel  undo.Sequel
 	closers []func()
 }
 
@@ -136,7 +139,7 @@ func (a *applying) carryOut(further []int) error {
 	}
 	o := apply.Options{
 		Next: a.plan.Next, Databases: map[int]apply.Sides{0: a.sides}, Through: a.through, Undo: undo,
-		Report: a.showLeft,
+		Since: a.sequel.Since, Report: a.showLeft,
 	}
 	for _, number := range further {
 		d, err := a.sides.Database(c.Context, number, a.through)
@@ -247,6 +250,7 @@ func (a *applying) countPlan(warnings io.Writer) (counts map[plan.Choice]uint64,
 		if e, err = r.Next(); err == nil {
 			err = r.Check(e)
 			counts[e.Choice]++
+			a.sequel.Watch(e)
 			if e.Database != 0 && e.Choice != plan.Leave && !slices.Contains(further, e.Database) {
 				further = append(further, e.Database)
 			}
@@ -257,6 +261,9 @@ func (a *applying) countPlan(warnings io.Writer) (counts map[plan.Choice]uint64,
 			fmt.Fprintf(warnings, "warning: %s has no #end: its apply was interrupted, or the file is cut short\n", path)
 		}
 		if a.back, err = newTakingBack(r, counts[plan.Put]); err == nil {
+			a.sequel.Ends, err = r.Ends()
+		}
+		if err == nil {
 			return counts, further, nil
 		}
 	}

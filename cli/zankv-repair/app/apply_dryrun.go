@@ -14,7 +14,9 @@ import (
 // dryRun prints the plan's lines, and names the keys that apply would leave.
 func (a *applying) dryRun(further []int) error {
 	c, left := a.c, 0
-	o := apply.Options{Databases: map[int]apply.Sides{0: a.sides}, Through: a.through, DryRun: true}
+	o := apply.Options{
+		Databases: map[int]apply.Sides{0: a.sides}, Through: a.through, Since: a.sequel.Since, DryRun: true,
+	}
 	for _, number := range further {
 		if err := a.openExisting(number, o.Databases); err != nil {
 			return err

@@ -3,8 +3,8 @@
 // Model. All writes go into one cluster, as the commands of a client, and the syncer carries them to the other
 // one. So a key has one version in both. Each write is a script, which the partition's leader runs atomically.
 // To *keep* a key, it restores the key's own dump, which needs no condition. Any other change runs only if the
-// key still has the content that was read, or for a patch the registers that it changes. Write is the only code of
-// zankv-repair that writes keys.
+// key still has the content that was read. A patch has that condition for each of its registers, and writes those that
+// meet it. Write is the only code of zankv-repair that writes keys.
 //
 // Invariants:
 //
@@ -14,10 +14,12 @@
 //  4. A key counts as written only when both clusters were compared afterwards, unless Options.Unconfirmed is set.
 //
 // Cost: three round trips for a batch of 1,000 keys or 16 MiB, and a few more for a group of 5,000 keys.
+// Options.Since adds its own to each batch.
 package apply
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +27,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/diff"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
 )
@@ -36,6 +39,8 @@ const (
 	// passes is how often a key is written. If the other cluster's clock is ahead, it may hold back the first write.
 	// Its own writes have arrived by the time that is known, so the next version is above them.
 	passes = 3
+	// attempts is how often a line is decided, if clients create or empty its key between the read and the write.
+	attempts = 20
 )
 
 // Options say what to carry out, and where.
@@ -50,6 +55,8 @@ type Options struct {
 	// Rewrite writes keys that are equal, too. Force ignores the versions in the plan. Unconfirmed doesn't wait
 	// for the other cluster. DryRun only reads and decides.
 	Rewrite, Force, Unconfirmed, DryRun bool
+	// Since returns what has happened to some keys of a database in A since the plan was made. It may be nil.
+	Since func(ctx context.Context, database int, in *contents.Live, keys [][]byte) ([]*Since, error)
 	// Report gets the outcomes of each group of lines. They belong to one database.
 	Report func([]*Outcome) error
 }
@@ -65,6 +72,7 @@ type Outcome struct {
 	Same     bool
 
 	written bool
+	yielded yielded
 }
 
 // Result counts the keys of a plan, in all its runs.
@@ -211,34 +219,78 @@ func (r *run) unequal(ctx context.Context, group []*Outcome) ([]*Outcome, error)
 
 // write carries out lines, batch by batch.
 func (r *run) write(ctx context.Context, lines []*Outcome) error {
-	keys := keysOf(lines)
-	return Batches(ctx, keys, r.sides.Redis[:], func(from, to int) error {
-		now, err := r.sides.look(ctx, keys[from:to])
+	for attempt := 0; len(lines) > 0 && attempt < attempts; attempt++ {
+		var again []*Outcome
+		err := Batches(ctx, keysOf(lines), r.sides.Redis[:], func(from, to int) error {
+			more, err := r.writeBatch(ctx, lines[from:to])
+			again = append(again, more...)
+			return err
+		})
 		if err != nil {
 			return err
 		}
+		lines = again
+	}
+	return nil
+}
+
+// writeBatch returns the lines that may succeed when they are decided again.
+func (r *run) writeBatch(ctx context.Context, lines []*Outcome) (again []*Outcome, err error) {
+	now, err := r.sides.look(ctx, keysOf(lines))
+	if err == nil {
+		err = r.recall(ctx, lines, now)
+	}
+	if err != nil {
+		return nil, err
+	}
+	due := make([][]*Change, len(lines))
+	for i, o := range lines {
+		if due[i] = r.decide(o, &now[i]); len(due[i]) > 0 {
+			o.Commands = shown(due[i][0].Commands)
+		}
+	}
+	if !r.DryRun {
+		err = r.makeChanges(ctx, lines, due)
+	}
+	for i, o := range lines {
+		if len(due[i]) > 0 && errors.Is(due[i][0].Err, ErrChanged) && now[i].since != nil {
+			again = append(again, o)
+		}
+		o.Left = cmp.Or(o.Left, o.yielded.String())
+	}
+	return again, err
+}
+
+// makeChanges makes the changes of each line, and removes them from due. A refused change stays first there, and
+// ends its line. The changes of one line take a round trip each, so that no reply waits for all of them.
+func (r *run) makeChanges(ctx context.Context, lines []*Outcome, due [][]*Change) error {
+	for {
 		var changes []*Change
-		var changed []*Outcome
-		for i, o := range lines[from:to] {
-			if change := r.decide(o, &now[i]); change != nil {
-				changes, changed, o.Commands = append(changes, change), append(changed, o), shown(change.Commands)
+		var owners []int
+		for i, rest := range due {
+			if len(rest) > 0 && rest[0].Err == nil {
+				changes, owners = append(changes, rest[0]), append(owners, i)
 			}
 		}
-		if r.DryRun {
+		if len(changes) == 0 {
 			return nil
 		}
-		err = Write(ctx, r.sides.Redis[r.Through], r.Undo, changes...)
-		if Closed(err) {
+		if err := Write(ctx, r.sides.Redis[r.Through], r.Undo, changes...); Closed(err) {
 			return failure.New(failure.Refused, "write to the open cluster. If none is open, zankv-repair status says "+
 				"how to open one", "cluster %s is closed to clients", r.sides.live()[r.Through].Cluster())
+		} else if err != nil {
+			return err
 		}
-		for i, o := range changed {
-			if o.written = changes[i].Err == nil; !o.written {
-				o.Left = changes[i].Err.Error()
+		for _, i := range owners {
+			o, c := lines[i], due[i][0]
+			if o.written = c.Err == nil; o.written {
+				o.yielded.add(c.yielded)
+				due[i] = due[i][1:]
+			} else {
+				o.Left = c.Err.Error()
 			}
 		}
-		return err
-	})
+	}
 }
 
 // heldBack waits until the written keys have arrived, and returns the lines of those that still differ.

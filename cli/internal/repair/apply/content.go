@@ -120,10 +120,12 @@ func Batches(ctx context.Context, keys [][]byte, clients []*redis.Client, do fun
 	return do(from, len(keys))
 }
 
+const absentSum = "absent"
+
 // Sum returns a digest of the content, for put lines.
 func (c *Content) Sum() string {
 	if c.Dump == nil {
-		return "absent"
+		return absentSum
 	}
 	h := sha256.New()
 	h.Write(strconv.AppendInt(nil, c.ExpireAt, 10))

@@ -2,7 +2,6 @@ package apply
 
 import (
 	"context"
-	"fmt"
 	"math"
 	"time"
 
@@ -16,6 +15,8 @@ import (
 type sight struct {
 	has [2]Content
 	is  [2]contents.State
+	// since is set for the lines that NeedsSince selects, if the log shows it.
+	since *Since
 }
 
 // look reads keys in two round trips. The contents are read first. So if the versions are then still those of the
@@ -42,17 +43,39 @@ func (s *Sides) look(ctx context.Context, keys [][]byte) ([]sight, error) {
 	return all, group.Wait()
 }
 
-// decide returns the change that carries out a line, or nil. It fills in the outcome.
-func (r *run) decide(o *Outcome, now *sight) *Change {
+// recall sets since. It follows look, so that the log has every change that the contents show.
+func (r *run) recall(ctx context.Context, lines []*Outcome, now []sight) error {
+	if r.Since == nil || r.Through != 0 { // the plan's positions are those of A
+		return nil
+	}
+	var keys [][]byte
+	var sights []*sight
+	for i, o := range lines {
+		if NeedsSince(o.Entry) {
+			keys, sights = append(keys, o.Entry.Key), append(sights, &now[i])
+		}
+	}
+	all, err := r.Since(ctx, lines[0].Entry.Database, r.sides.A, keys)
+	for i, since := range all {
+		sights[i].since = since
+	}
+	return err
+}
+
+// decide returns the changes that carry out a line, in order. It fills in the outcome.
+func (r *run) decide(o *Outcome, now *sight) []*Change {
 	e, old := o.Entry, now.has[r.Through]
 	o.Same = r.sides.B != nil && now.has[0].Equal(&now.has[1])
+	o.Left, o.yielded = "", yielded{}
 	switch winner := r.winner(e); {
 	case old.TooLarge || e.Choice != plan.Put && now.has[1-r.Through].TooLarge:
 		o.Left = Oversized
 	case o.written || winner == r.Through:
-		return r.keep(o, now)
+		if change := r.keep(o, now); change != nil {
+			return []*Change{change}
+		}
 	case e.Choice == plan.Put:
-		return put(o, old)
+		return put(o, old, now.since)
 	case r.Undo.wrote(e.Key, &old): // an earlier run wrote it, and it only has to reach the other cluster
 		o.written = true
 	case r.Force || now.is[0].Present() == e.A && now.is[1].Present() == e.B:
@@ -60,7 +83,7 @@ func (r *run) decide(o *Outcome, now *sight) *Change {
 		if o.Same {
 			change.Lost = nil
 		}
-		return change
+		return []*Change{change}
 	default:
 		o.Left = ErrChanged.Error()
 	}
@@ -98,27 +121,10 @@ func (r *run) keep(o *Outcome, now *sight) *Change {
 	return change
 }
 
-// patch carries out a line that changes some registers.
-func patch(o *Outcome, p *plan.Patch, old Content) *Change {
-	rest, created := old.remainder(p)
-	switch {
-	case rest == nil:
-		o.Left = ErrChanged.Error()
-		return nil
-	case created > 0:
-		o.Left = fmt.Sprintf("%v in %d of these elements; the others are written", ErrChanged, created)
-	}
-	if rest.Expiry == nil && len(rest.Elements) == 0 {
-		o.Equal = created == 0
-		return nil
-	}
-	return patchChange(o.Entry.Key, rest)
-}
-
 // put carries out a line that has its content.
-func put(o *Outcome, old Content) *Change {
+func put(o *Outcome, old Content, since *Since) []*Change {
 	if p := o.Entry.Patch; p != nil {
-		return patch(o, p, old)
+		return merge(o, p, &old, since)
 	}
 	wanted := Content{Dump: o.Entry.Dump, ExpireAt: o.Entry.ExpireAt}
 	switch sum := old.Sum(); {
@@ -127,10 +133,16 @@ func put(o *Outcome, old Content) *Change {
 	case o.Entry.Sum == unknownSum:
 		o.Left = "the write that it undoes was interrupted, or merged by a link; " +
 			"to replace the present content, edit the line to if=" + sum
+	case since != nil && (old.Dump != nil || since.Replaced || len(since.Removed) > 0):
+		// The key was absent in the plan, and clients have written it since.
+		if p := creation(&wanted); p != nil {
+			return merge(o, p, &old, since)
+		}
+		o.Left = ErrChanged.Error()
 	case sum != o.Entry.Sum:
 		o.Left = ErrChanged.Error()
 	default:
-		return wanted.Replace(o.Entry.Key, old)
+		return []*Change{wanted.Replace(o.Entry.Key, old)}
 	}
 	return nil
 }

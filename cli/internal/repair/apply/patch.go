@@ -7,26 +7,34 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
 	"github.com/zankv/zankv/cluster/command"
-	"github.com/zankv/zankv/cluster/command/rdb"
 )
 
-// patchScript gets the number of guards, the guards, and commands. Each command follows the number of its words. A
-// guard is a command and its expected reply: = and a text, # and a number, or - for none. It returns {} if one fails.
-const patchScript = command.DeclaredKeysOnly + `local i = 2
+// patchScript gets whether it may create the key, and steps. A step is the number of its guards, the guards, and a
+// command. A guard is a command and its expected reply: = and a text, # and a number, or - for none. Each command
+// follows the number of its words.
+//
+// The script returns {} if the key is gone or has another type. Otherwise it returns 1, and then the indexes of the
+// steps that it has skipped, because one of their guards failed.
+const patchScript = command.DeclaredKeysOnly + `local i, step, reply = 2, 0, {1}
 local function run(call) local n = ARGV[i]; i = i + n + 1; return call(unpack(ARGV, i - n, i - 1)) end
-for _ = 1, ARGV[1] do
-  local got = run(redis.pcall)
-  if type(got) == 'table' then
-    if got.err then return got.err:find('WRONGTYPE') and {} or got end
-    got = got[1]
-  end
-  local form, want = ARGV[i]:sub(1, 1), ARGV[i]:sub(2)
-  if form == '#' then got, want = tonumber(got), tonumber(want) elseif form == '-' then want = false end
-  if got ~= want then return {} end
+if ARGV[1] == '0' and redis.call('EXISTS', KEYS[1]) == 0 then return {} end
+while ARGV[i] do
+  local guards, holds = ARGV[i], true
   i = i + 1
+  for _ = 1, guards do
+    local got = run(redis.pcall)
+    if type(got) == 'table' then
+      if got.err then return got.err:find('WRONGTYPE') and {} or got end
+      got = got[1]
+    end
+    local form, want = ARGV[i]:sub(1, 1), ARGV[i]:sub(2)
+    if form == '#' then got, want = tonumber(got), tonumber(want) elseif form == '-' then want = false end
+    holds, i = holds and got == want, i + 1
+  end
+  if holds then run(redis.call) else i, reply[#reply + 1] = i + ARGV[i] + 1, step end
+  step = step + 1
 end
-while ARGV[i] do run(redis.call) end
-return {1}`
+return reply`
 
 // guard is a command, and the reply that patchScript expects.
 type guard struct {
@@ -34,63 +42,33 @@ type guard struct {
 	reply string
 }
 
-// remainder returns the part of a patch that a content still needs, or nil if the content contradicts it. created
-// counts the elements that it leaves out, because the patch adds them and a client has been first.
-func (c *Content) remainder(p *plan.Patch) (rest *plan.Patch, created int) {
-	v, err := rdb.Decode(c.Dump, MaxPayload)
-	if err != nil || v.Type != p.Type {
-		return nil, 0
-	}
-	has := make(map[string]*plan.Element, len(p.Elements))
-	for _, e := range p.Elements {
-		has[string(e.Name)] = nil
-	}
-	for _, item := range v.Items {
-		if _, wanted := has[string(item.Name)]; wanted {
-			has[string(item.Name)] = plan.NewElement(item.Value, item.Score)
-		}
-	}
-	rest = &plan.Patch{Type: p.Type}
-	if p.Expiry != nil && p.Expiry[plan.After] != c.ExpireAt {
-		if rest.Expiry = p.Expiry; p.Expiry[plan.Before] != c.ExpireAt {
-			return nil, 0
-		}
-	}
-	for _, e := range p.Elements {
-		switch present := has[string(e.Name)]; {
-		case e.States[plan.After].Equal(present):
-		case e.States[plan.Before].Equal(present):
-			rest.Elements = append(rest.Elements, e)
-		case e.States[plan.Before] == nil:
-			created++
-		default:
-			return nil, 0
-		}
-	}
-	return rest, created
+// step has the guards of one command of a patch. element is nil for the key's expiry.
+type step struct {
+	guards  []guard
+	element *plan.ElementChange
 }
 
 // patchChange returns the change that makes a patch.
-func patchChange(key []byte, p *plan.Patch) *Change {
-	c := &Change{Key: key, Lost: &Content{}, patch: p, guards: []guard{{NewCommand("EXISTS", key), "#1"}}}
-	var removals []*Command // they come last: a key that loses all its elements loses its expiry
-	for _, e := range p.Elements {
-		c.guards = append(c.guards, elementGuards(p.Type, key, e.Name, e.States[plan.Before])...)
-		if next := e.States[plan.After]; next == nil {
-			removals = append(removals, NewCommand(strings.ToUpper(p.Type.RemoveOp().String()), key, e.Name))
-		} else {
-			c.Commands = append(c.Commands, elementWrites(p.Type, key, e.Name, next)...)
+func patchChange(key []byte, p *plan.Patch, creates bool) *Change {
+	c := &Change{Key: key, Lost: &Content{}, patch: p, creates: creates}
+	addElements := func(removals bool) {
+		for i := range p.Elements {
+			if e := &p.Elements[i]; (e.States[plan.After] == nil) == removals {
+				c.steps = append(c.steps, step{elementGuards(p.Type, key, e.Name, e.States[plan.Before]), e})
+				c.Commands = append(c.Commands, elementWrite(p.Type, key, e.Name, e.States[plan.After]))
+			}
 		}
 	}
-	c.Commands = append(c.Commands, removals...)
-	if p.Expiry != nil {
-		c.guards = append(c.guards, guard{NewCommand("PEXPIRETIME", key), expiryReply(fmt.Sprint(p.Expiry[plan.Before]))})
+	// Only a key with elements has an expiry. So the writes come first, and the removals last.
+	if addElements(false); p.Expiry != nil {
+		before := guard{NewCommand("PEXPIRETIME", key), expiryReply(fmt.Sprint(p.Expiry[plan.Before]))}
 		write := NewCommand("PEXPIREAT", key, fmt.Sprint(p.Expiry[plan.After]))
 		if p.Expiry[plan.After] == 0 {
 			write = NewCommand("PERSIST", key)
 		}
-		c.Commands = append(c.Commands, write)
+		c.steps, c.Commands = append(c.steps, step{guards: []guard{before}}), append(c.Commands, write)
 	}
+	addElements(true)
 	return c
 }
 
@@ -120,23 +98,51 @@ func elementGuards(t event.Type, key, name []byte, e *plan.Element) []guard {
 	}
 }
 
-func elementWrites(t event.Type, key, name []byte, e *plan.Element) []*Command {
+func elementWrite(t event.Type, key, name []byte, e *plan.Element) *Command {
 	switch {
+	case e == nil:
+		return NewCommand(strings.ToUpper(t.RemoveOp().String()), key, name)
 	case t == event.TypeSet:
-		return []*Command{NewCommand("SADD", key, name)}
+		return NewCommand("SADD", key, name)
 	case t == event.TypeZSet:
-		return []*Command{NewCommand("ZADD", key, e.Score, name)}
+		return NewCommand("ZADD", key, e.Score, name)
 	case e.Score == "0":
-		return []*Command{NewCommand("HSET", key, name, e.Value)}
+		return NewCommand("HSET", key, name, e.Value)
 	}
-	return []*Command{NewCommand("HSETEX", key, "PXAT", e.Score, "FIELDS", "1", name, e.Value)}
+	return NewCommand("HSETEX", key, "PXAT", e.Score, "FIELDS", "1", name, e.Value)
 }
 
 // patchCall is Change.call for a patch.
 func (c *Change) patchCall() []any {
-	args := []any{"EVAL", patchScript, 1, c.Key, len(c.guards)}
-	for _, g := range c.guards {
-		args = append(appendCounted(args, g.Command), g.reply)
+	args := []any{"EVAL", patchScript, 1, c.Key, c.creates}
+	for i, s := range c.steps {
+		args = append(args, len(s.guards))
+		for _, g := range s.guards {
+			args = append(appendCounted(args, g.Command), g.reply)
+		}
+		args = appendCounted(args, c.Commands[i])
 	}
-	return appendCounted(args, c.Commands...)
+	return args
+}
+
+// dropSteps takes the steps that patchScript has skipped out of the change's patch, and counts them.
+func (c *Change) dropSteps(indexes []any) {
+	skipped := map[any]bool{}
+	for _, index := range indexes {
+		skipped[index] = true
+	}
+	made := &plan.Patch{Type: c.patch.Type}
+	for i, s := range c.steps {
+		switch done := !skipped[int64(i)]; {
+		case done && s.element == nil:
+			made.Expiry = c.patch.Expiry
+		case done:
+			made.Elements = append(made.Elements, *s.element)
+		case s.element == nil:
+			c.yielded.expiry = true
+		case made.Type != event.TypeSet: // a member has two states, so the client has written the wanted one
+			c.yielded.elements++
+		}
+	}
+	c.patch = made
 }

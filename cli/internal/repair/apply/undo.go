@@ -269,11 +269,44 @@ func (u *Undo) strike(changes []*Change) error {
 		if c.Err == nil || c.line == 0 {
 			continue
 		}
-		if _, err := u.file.WriteAt([]byte("#"), c.line); err != nil {
+		if err := u.strikeLine(c.line); err != nil {
 			return err
 		}
-		u.lines--
 		delete(u.recent, u.name(c.Key))
+	}
+	return nil
+}
+
+func (u *Undo) strikeLine(offset int64) error {
+	u.lines--
+	_, err := u.file.WriteAt([]byte("#"), offset)
+	return err
+}
+
+// narrow replaces the lines of patches that were made only in part. Otherwise the undo file would take back the write
+// of a client, if that had the plan's value.
+func (u *Undo) narrow(changes []*Change) error {
+	var old []int64
+	var made []*Change
+	for _, c := range changes {
+		if c.line == 0 {
+			continue
+		}
+		if old = append(old, c.line); !c.patch.Empty() {
+			made = append(made, c)
+		}
+	}
+	if len(old) == 0 {
+		return nil
+	}
+	// The new lines are durable first, so that a crash leaves each write in the file.
+	if err := u.save(made); err != nil {
+		return err
+	}
+	for _, offset := range old {
+		if err := u.strikeLine(offset); err != nil {
+			return err
+		}
 	}
 	return nil
 }

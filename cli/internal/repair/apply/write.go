@@ -32,10 +32,12 @@ type Change struct {
 
 	whole *Content // the key's content afterwards; nil if the commands write only a part of the key
 	keeps bool     // see Content.Keep; the commands are only shown
-	// A change with a patch has guards in place of Old. The undo file gets the reversed patch.
-	patch  *plan.Patch
-	guards []guard
-	line   int64 // the offset of its line in the undo file, or 0
+	// A change with a patch has a step for each command, in place of Old. The undo file gets the reversed patch.
+	patch   *plan.Patch
+	steps   []step
+	creates bool    // the patch may find no key
+	yielded yielded // set by Write
+	line    int64   // the offset of its line in the undo file, or 0
 }
 
 // ErrChanged means that a client wrote the key after it was read.
@@ -58,18 +60,22 @@ while ARGV[i] do run() end
 return ARGV[3] == '1' and {expiry(), redis.call('DUMP', k)} or {1}`
 
 // Write saves what the changes give up, and then makes them in one round trip. undo may be nil. nil promises
-// that each change is made unless it has an Err.
+// that each change is made unless it has an Err. A patch leaves out the registers that have changed.
 func Write(ctx context.Context, client *redis.Client, undo *Undo, changes ...*Change) error {
 	if err := undo.save(changes); err != nil {
 		return fmt.Errorf("nothing was written, because the undo file failed: %w", err)
 	}
 	replies := pipeline(ctx, client, len(changes), func(i int) [][]any { return [][]any{changes[i].call()} })
 	var failed error
+	var narrowed []*Change
 	for i, c := range changes {
 		reply, err := replies[i].Slice()
 		switch {
 		case err == nil && len(reply) == 0:
 			c.Err = ErrChanged
+		case err == nil && c.patch != nil && len(reply) > 1:
+			c.dropSteps(reply[1:])
+			narrowed = append(narrowed, c)
 		case err == nil && c.readsBack():
 			at, _ := reply[0].(int64)
 			c.whole = &Content{ExpireAt: at}
@@ -90,7 +96,7 @@ func Write(ctx context.Context, client *redis.Client, undo *Undo, changes ...*Ch
 			failed = cmp.Or(failed, fmt.Errorf("write key %.80q: %w", c.Key, err))
 		}
 	}
-	return cmp.Or(failed, undo.strike(changes))
+	return cmp.Or(failed, undo.strike(changes), undo.narrow(narrowed))
 }
 
 // exceedsLimit reports whether a node has refused a write for its size, or has aborted its script.

@@ -78,6 +78,9 @@ func (p *Reader) splitLines(data []byte, atEOF bool) (advance int, line []byte, 
 		if text, ok := bytes.CutPrefix(line, []byte(takeBackMark)); ok {
 			p.takeBack = string(text)
 		}
+		if text, ok := bytes.CutPrefix(line, []byte(endsMark)); ok {
+			p.ends = string(text)
+		}
 	}
 	return advance, line, err
 }

@@ -14,6 +14,9 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 )
 
+// A patch is one run of a script. Split divides a larger one.
+const mostPatched, MostPatchBytes = 20_000, 8 << 20
+
 // Patch changes some registers of a key that exists, and leaves the others to its clients. A line has it as JSON in
 // base64.
 type Patch struct {
@@ -75,21 +78,44 @@ func (p *Patch) Sum() string {
 	return hex.EncodeToString(sum[:16])
 }
 
+// Empty reports whether the patch changes nothing.
+func (p *Patch) Empty() bool { return p.Expiry == nil && len(p.Elements) == 0 }
+
 // Size returns the bytes of the names and values. p may be nil.
 func (p *Patch) Size() (n int) {
 	if p == nil {
 		return 0
 	}
+	for i := range p.Elements {
+		n += p.Elements[i].size()
+	}
+	return n
+}
+
+func (e *ElementChange) size() int {
 	const overhead = 64
-	for _, e := range p.Elements {
-		n += overhead + len(e.Name)
-		for _, state := range e.States {
-			if state != nil {
-				n += len(state.Value)
-			}
+	n := overhead + len(e.Name)
+	for _, state := range e.States {
+		if state != nil {
+			n += len(state.Value)
 		}
 	}
 	return n
+}
+
+// Split returns parts that each fit into one run of a script. The first one has the expiry. An empty patch has none.
+func (p *Patch) Split() (parts []*Patch) {
+	part, size := &Patch{Type: p.Type, Expiry: p.Expiry}, 0
+	for _, e := range p.Elements {
+		if len(part.Elements) == mostPatched || size > MostPatchBytes {
+			parts, part, size = append(parts, part), &Patch{Type: p.Type}, 0
+		}
+		part.Elements, size = append(part.Elements, e), size+e.size()
+	}
+	if part.Empty() {
+		return parts
+	}
+	return append(parts, part)
 }
 
 func parsePatch(word string) (*Patch, error) {

@@ -24,8 +24,9 @@
 // the plans of package undo: SUM is the digest of the content that must be there, and MS is the expiry. A plan of
 // put lines may name no nodes of B.
 //
-// Three comments have a meaning. #again "COMMAND" makes the plan again. #fullsync has a TakeBack as JSON. Before a note
-// that shows a content, #CRC is that note's checksum, so that nobody edits the note in place of the content.
+// Four comments have a meaning. #again "COMMAND" makes the plan again. #fullsync has a TakeBack as JSON, and #read
+// the Ends. Before a note that shows a content, #CRC is that note's checksum, so that nobody edits the note in place of
+// the content.
 //
 // A line without db= is about the plan's namespace itself. Each line names its own database, so people
 // can move and delete lines. A release without databases in plans fails on that word before it writes
@@ -175,6 +176,7 @@ type Reader struct {
 	unfinished   bool
 	again        string
 	takeBack     string
+	ends         string
 }
 
 // NewReader reads the first lines of a plan.

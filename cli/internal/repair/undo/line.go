@@ -8,9 +8,6 @@ import (
 	"github.com/zankv/zankv/cli/internal/repair/plan"
 )
 
-// A patch is one run of a script. A larger difference takes several lines.
-const mostPatched, mostPatchBytes = 20_000, 8 << 20
-
 // patchable reports whether a key can get from one content to another, whatever happens to its other registers.
 // Without an expiry, nothing would show that a client has replaced a string.
 func patchable(from, to *content) bool {
@@ -22,24 +19,19 @@ func patchesBetween(from, to *content) []*plan.Patch {
 	if !patchable(from, to) {
 		return nil
 	}
-	p, size := &plan.Patch{Type: from.kind}, 0
+	p := &plan.Patch{Type: from.kind}
 	if from.expireAt != to.expireAt {
 		p.Expiry = &[2]int64{from.expireAt, to.expireAt}
 	}
-	all := []*plan.Patch{p}
 	for _, name := range differing(from, to) {
-		if len(p.Elements) == mostPatched || size > mostPatchBytes {
-			p, size = &plan.Patch{Type: from.kind}, 0
-			all = append(all, p)
-		}
 		old, next := from.elements[name], to.elements[name]
-		if len(old.value)+len(next.value) > mostPatchBytes { // a patch has both values, and its line is bounded
+		if len(old.value)+len(next.value) > plan.MostPatchBytes { // a patch has both values, and its line is bounded
 			return nil
 		}
 		states := [2]*plan.Element{old.inPatch(), next.inPatch()}
 		p.Elements = append(p.Elements, plan.ElementChange{Name: []byte(name), States: states})
-		size += len(name) + len(old.value) + len(next.value) + elementBytes
 	}
+	all := p.Split()
 	// Without a lasting element, the key could become empty between two patches, and lose its expiry.
 	if len(all) > 1 && !shareElement(from, to) {
 		return nil

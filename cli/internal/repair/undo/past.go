@@ -17,6 +17,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
+	"github.com/zankv/zankv/cli/internal/repair/plan"
 	"github.com/zankv/zankv/cluster/store"
 )
 
@@ -31,6 +32,8 @@ type past struct {
 	base     *backupdir.Backup // nil for none
 	// truncated has the partitions whose content before the first change that was read is unknown.
 	truncated map[uint32]bool
+	// ends has, for each partition, the position up to which its log was read.
+	ends []*plan.End
 }
 
 // visitor gets an event once for each present partition that may have its keys. owns selects that one's mutations.
@@ -49,7 +52,7 @@ func (p *past) changes(ctx context.Context, visit visitor) error {
 	if err != nil {
 		return err
 	}
-	p.truncated = map[uint32]bool{}
+	p.truncated, p.ends = map[uint32]bool{}, make([]*plan.End, len(starts))
 	for _, n := range slices.Sorted(maps.Keys(p.window.spans)) {
 		err := p.readLog(ctx, n, starts[n], visit)
 		if e, ok := errors.AsType[*feed.Error](err); ok && p.base != nil && e.Kind == feed.Compacted {
@@ -98,14 +101,18 @@ func (p *past) readLog(ctx context.Context, n uint32, from feed.From, visit visi
 		return err
 	}
 	defer r.Close()
+	end := &plan.End{}
+	p.ends[n] = end
 	for checked := p.base != nil; ; {
 		item, err := r.Next()
+		if end.Position, _ = r.Position(); err == nil && item.Event != nil {
+			end.History = item.Stamp.History
+		}
 		switch {
 		case errors.Is(err, io.EOF) && checked:
 			return nil
 		case errors.Is(err, io.EOF):
-			dropped, _ := r.Position()
-			return p.checkStart(n, dropped, time.Now().UnixNano())
+			return p.checkStart(n, end.Position, time.Now().UnixNano())
 		case err != nil:
 			return failure.Unserved(err)
 		case item.Event == nil:

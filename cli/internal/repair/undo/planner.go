@@ -102,7 +102,9 @@ func (p *planner) write(t *timeline, read *apply.Content, now int64) error {
 	if err != nil {
 		return err
 	}
-	present.dropExpired(now)
+	if present.dropExpired(now); !present.exists() && !read.TooLarge {
+		present = cmp.Or(vanished(t, now), present)
+	}
 	spared := spare(t, present, now)
 	future, left := decide(t, present, now)
 	if read.TooLarge || future != nil && future != present && !p.limits.admit(future) {

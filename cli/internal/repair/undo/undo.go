@@ -8,7 +8,8 @@
 //
 //  1. Nothing is written to the cluster.
 //  2. A put line changes only registers whose last write is bad.
-//  3. A put line is written only if the replay with all changes gives those registers as the cluster has them.
+//  3. A put line is written only if the replay with all changes gives those registers as the cluster has them, or if
+//     the cluster has lost the whole collection since. Then the Sequel decides.
 //  4. Each damaged key without a put line has a leave line, or counts in Summary.Unnamed. So has each key with
 //     a logged write that may have depended on the damage.
 //  5. After an error there is no plan.
@@ -95,18 +96,19 @@ func Run(ctx context.Context, o *Options) (*Summary, error) {
 		return nil, err
 	}
 	defer lines.Close()
-	out := bufio.NewWriter(lines)
+	out, ends := bufio.NewWriter(lines), plan.Ends{}
 	for _, p := range pasts {
 		if err := planDatabase(ctx, o, p, work, &planner{out: out, summary: summary}); err != nil {
 			return nil, fmt.Errorf("%s: %w", p.live.Namespace, err)
 		}
+		ends[p.database] = p.ends
 	}
 	if err := out.Flush(); err != nil {
 		return nil, err
 	}
 	syncs.conclude(o, summary)
 	marks := plan.AppendTakeBack(plan.AppendAgain(nil, o.Again(summary.Seen.Last)), &syncs.taken)
-	return summary, writePlan(o, work, marks, io.NewSectionReader(lines, 0, math.MaxInt64))
+	return summary, writePlan(o, work, plan.AppendEnds(marks, ends), io.NewSectionReader(lines, 0, math.MaxInt64))
 }
 
 // writePlan puts the head and the marks before the lines. The end of an open window isn't known earlier.
