@@ -93,7 +93,8 @@ func (n *Node) routes() http.Handler {
 // services returns the server with the node's gRPC services.
 func (n *Node) services() *grpc.Server {
 	options := append(feed.ServerOptions(), grpc.MaxRecvMsgSize(limits.Message), grpc.MaxSendMsgSize(limits.Message))
-	s := grpc.NewServer(slices.Concat(options, direct.AcceptChecksums(n.opts.Logger), n.recipient().GRPC(), n.auth.GRPC())...)
+	options = append(options, direct.AcceptChecksums(n.opts.Logger)...)
+	s := grpc.NewServer(slices.Concat(options, n.recipient().GRPC(), n.auth.GRPC())...)
 	n.front.RegisterForward(s)
 	n.feeds.Register(s)
 	n.clusters.Register(s)

@@ -129,7 +129,8 @@ func (c *Conn) nextRecord() ([]byte, error) {
 func (c *Conn) fail() error {
 	c.damage = fmt.Errorf("read from %s: %w", c.RemoteAddr(), ErrDamaged)
 	if c.log != nil {
-		c.log.Warn("closed a connection with a wrong checksum: the network damages data", "from", c.RemoteAddr().String())
+		c.log.Warn("closed a connection with a wrong checksum: the network damages data",
+			"from", c.RemoteAddr().String())
 	}
 	_ = c.Close() // the sender learns of the damage only this way
 	return c.damage

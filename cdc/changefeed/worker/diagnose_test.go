@@ -129,7 +129,8 @@ func TestDiagnoseFullSync(t *testing.T) {
 	}{
 		{"", Signs{}},
 		{changefeed.CodeBrokerThrottled, Signs{Figures: figures{Throttled: 0.9, WaitSink: 1}}},
-		{changefeed.CodeBrokerThrottled, Signs{WaitRows: 1, Doubt: &changefeed.Error{Code: changefeed.CodeBrokerThrottled}}},
+		{changefeed.CodeBrokerThrottled, Signs{WaitRows: 1,
+			Doubt: &changefeed.Error{Code: changefeed.CodeBrokerThrottled}}},
 		{changefeed.CodeBrokerSlow, Signs{Broker: true, Figures: figures{WaitSink: 0.9}}},
 		{changefeed.CodeBandwidth, Signs{BudgetTotal: 1 << 20, Figures: figures{WaitQuota: 0.9}}},
 		{changefeed.CodeDecode, Signs{Figures: figures{Encoding: 0.8}}},

@@ -50,7 +50,8 @@ func (w *worker) keep(ctx context.Context) {
 
 // saveDue reports whether to save. A changed state or problem is saved at once, and so is any state
 // while saves fail: only a save tells that they work again. A checkpoint that events moved is saved
-// soon, and so are a full sync's figures, unless there were too many saves lately. Otherwise a save is only a sign of life.
+// soon, and so are a full sync's figures, unless there were too many saves lately. Otherwise a save
+// is only a sign of life.
 func (w *worker) saveDue(p *changefeed.Progress, now time.Time) bool {
 	k := &w.keeper
 	since := now.Sub(k.savedAt)

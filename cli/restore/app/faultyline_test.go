@@ -18,7 +18,8 @@ func TestRestoreRepeatsDamagedData(t *testing.T) {
 		line.Out.Store(2)
 		ctx := direct.WithNetwork(t.Context(), line.Dial(direct.Network(pairtest.Context(t))))
 		var out bytes.Buffer
-		code := program.Run(ctx, New(strings.NewReader(""), &out, &out), []string{"restore", "-lookup", s.GRPC, "-data", file(t)})
+		args := []string{"restore", "-lookup", s.GRPC, "-data", file(t)}
+		code := program.Run(ctx, New(strings.NewReader(""), &out, &out), args)
 		if got := s.Client.Get(t.Context(), "users:42").Val(); code != 0 || got != "Ada" || !line.Spent() {
 			t.Errorf("exit %d with the value %q; all flips happened: %t\n%s", code, got, line.Spent(), &out)
 		}

@@ -62,7 +62,8 @@ func TestDoctorNamesTheBottleneckOfAFullSync(t *testing.T) {
 					Bandwidth: &c.bandwidth, Dial: []grpc.DialOption{dial.Option()}})
 				time.Sleep(15 * time.Second)
 				all, f := examine(t, a)
-				if len(all) != 2 || all[0].Code != changefeed.CodeNeedsSync || all[1].Code != c.code || all[1].Stage != c.stage {
+				if len(all) != 2 || all[0].Code != changefeed.CodeNeedsSync ||
+					all[1].Code != c.code || all[1].Stage != c.stage {
 					t.Errorf("halfway: %+v", all)
 				}
 				if rate := f.Progress[0].Figures.BytesPerSecond; rate < 0.7e6 || rate > 1.4e6 {
