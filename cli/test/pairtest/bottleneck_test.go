@@ -6,6 +6,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -80,6 +81,7 @@ func TestDoctorNamesTheBottleneckOfAFullSync(t *testing.T) {
 
 // examine returns the findings about a cluster's only changefeed.
 func examine(t *testing.T, s *Side) ([]doctor.Finding, *admin.Status) {
+	synctest.Wait() // for a save that is due at this moment
 	client, err := admin.Dial([]string{s.GRPC})
 	if err != nil {
 		t.Fatal(err)
