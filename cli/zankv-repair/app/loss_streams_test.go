@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/pairtest"
 )
 
@@ -44,7 +45,9 @@ func TestReplayStreams(t *testing.T) {
 		for _, words := range []string{"xadd shared 2-1 f new", "xadd gone 1-1 f v", "del gone", "xadd both 1-1 f a"} {
 			do(t, w.A, words)
 		}
-		time.Sleep(time.Second)
+		if err := wait.For(t.Context(), time.Second); err != nil {
+			t.Fatal(err)
+		}
 		do(t, w.B, "xadd both 1-1 f b")
 		r := command(t, replay)
 		for _, want := range []string{
