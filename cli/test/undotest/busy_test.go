@@ -87,12 +87,17 @@ func TestBusyCollections(t *testing.T) {
 				}
 				s.do(on(c.old, all...) + "expireat k " + far)
 				written := 0
-				s.repairWhile(s.window("flushdb"), from, func() {
+				window := s.window("flushdb")
+				s.repairWhile(window, from, func() {
 					s.do(on(c.write, all[written]))
 					written++
 				})
 				want := strings.Repeat(c.newValue+" ", written) + strings.Repeat(c.oldValue+" ", len(all)-written)
 				s.want(on(c.read, all...)+"expiretime k", want+far)
+
+				if _, out := s.try("zankv-repair undo --plan next.txt" + window); !strings.Contains(out, "repairs 0 keys") {
+					s.Errorf("a second plan:\n%s", out)
+				}
 
 				// The undo file takes back only the writes of apply.
 				s.run(0, "zankv-repair apply --no-confirm undo.txt.undo")
