@@ -52,6 +52,7 @@ func CheckFormats(o Options, contents []backupdir.Content, top *replaypb.Topolog
 	var refused []string
 	var answer error
 	now := o.Now().UnixMilli()
+	defer r.disconnect() // a failed attempt to connect has started the sender, too
 	for _, kind := range laterKinds {
 		if !slices.ContainsFunc(contents, func(c backupdir.Content) bool { return kind.until(&c.Lifetimes) > now }) {
 			continue
