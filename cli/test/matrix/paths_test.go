@@ -27,7 +27,9 @@ var paths = []path{
 	{name: "diff and apply", run: byApply,
 		refuses: map[string]string{libraries: "apply writes only keys", indexes: "out indexes changed, dropped, new"}},
 	{name: "loss --replay", run: byLoss,
-		refuses: map[string]string{streams: `"x:1": it is a stream that the survivor has too`, libraries: "library new", indexes: "index new"}},
+		refuses: map[string]string{
+			streams: `"x:1": it is a stream that the survivor has too`, libraries: "library new", indexes: "index new",
+		}},
 
 	{name: "tail", run: byTail, shares: true, keysOnly: true},
 	{name: "tail --snapshot", run: byTailSnapshot, shares: true, keysOnly: true},

@@ -95,7 +95,8 @@ func TestBusyCollections(t *testing.T) {
 				want := strings.Repeat(c.newValue+" ", written) + strings.Repeat(c.oldValue+" ", len(all)-written)
 				s.want(on(c.read, all...)+"expiretime k", want+far)
 
-				if _, out := s.try("zankv-repair undo --plan next.txt" + window); !strings.Contains(out, "repairs 0 keys") {
+				_, out := s.try("zankv-repair undo --plan next.txt" + window)
+				if !strings.Contains(out, "repairs 0 keys") {
 					s.Errorf("a second plan:\n%s", out)
 				}
 

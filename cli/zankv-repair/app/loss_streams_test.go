@@ -51,7 +51,8 @@ func TestReplayStreams(t *testing.T) {
 		do(t, w.B, "xadd both 1-1 f b")
 		r := command(t, replay)
 		for _, want := range []string{
-			`"shared": it is a stream that the survivor has too`, `"gone": it is a stream that has expired or was removed`,
+			`"shared": it is a stream that the survivor has too`,
+			`"gone": it is a stream that has expired or was removed`,
 			`"both": dc-b has a later write`,
 		} {
 			if r.code != 1 || !strings.Contains(r.stdout, want) {

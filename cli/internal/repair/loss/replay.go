@@ -180,7 +180,8 @@ func (r *Replay) decide(key []byte, writes []*Write, is *contents.State, now app
 		return nil, err.Error()
 	}
 	// An outbox's entries count although their stream is gone, and no content would bring them to a changefeed.
-	if next.Dump == nil && slices.ContainsFunc(writes, func(w *Write) bool { return w.Line.Mutation.Op == event.OpXSet }) {
+	writesRows := func(w *Write) bool { return w.Line.Mutation.Op == event.OpXSet }
+	if next.Dump == nil && slices.ContainsFunc(writes, writesRows) {
 		return nil, "it is a stream that has expired or was removed: if you need its missing entries, add them with XADD"
 	}
 	return next.Replace(key, now), ""

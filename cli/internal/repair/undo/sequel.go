@@ -1,7 +1,6 @@
 package undo
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -129,7 +128,7 @@ func (s *Sequel) read(ctx context.Context, in *contents.Live, partition uint32, 
 		for i := range item.Event.Mutations {
 			switch m := &item.Event.Mutations[i]; {
 			case m.Op == event.OpRange:
-				l.ranges = append(l.ranges, event.Mutation{Op: m.Op, Key: bytes.Clone(m.Key), Value: bytes.Clone(m.Value)})
+				l.ranges = append(l.ranges, contents.Own(*m))
 			case m.Command == "restore" && s.asked.Has(partition, m.Key): // apply's own write
 			case s.watched.Has(partition, m.Key):
 				l.note(&change{header{Now: item.Event.Wall}, m})
