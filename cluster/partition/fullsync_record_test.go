@@ -139,6 +139,19 @@ func TestRecordOfAFullSync(t *testing.T) {
 		"taken back and rebuilt": func(s *tornSides) {
 			must(s.T, s.decide(intake.Halt, s.record().Progress))
 			must(s.T, s.decide(intake.Accept, 0))
+			s.forget()
+			from := newSide(s.T, "dc-a", 2, 1).parts[0]
+			for p := range uint32(2) {
+				_, err := s.b.parts[0].leader().replica.AdoptSender(s.Context(), s.sync(p, 0).sender(), 2,
+					meta.HashCRC16, from.life(), from.leader().applied(), from.life().Born)
+				must(s.T, err)
+			}
+			begin := &intake.Begin{Sender: s.sync(0, 0).sender(), Base: from.leader().applied(), Life: from.life()}
+			_, err := s.b.parts[0].leader().replica.BeginSync(s.Context(), begin)
+			if err == nil || !s.record().Has(store.SyncHalted) {
+				s.Fatalf("a new history has ended the halt: %v, %+v", err, s.record())
+			}
+			must(s.T, s.decide(intake.Resume, 0))
 			if s.rebuildAndSync(); s.record().Ended == 0 {
 				s.Errorf("got %+v, want a sync that has ended", s.record())
 			}

@@ -32,7 +32,8 @@ const (
 	SyncFirst SyncFlags = 1
 	// SyncChanged means that the sync has changed keys or runs in a standby, and no operator has accepted that since.
 	SyncChanged SyncFlags = 2
-	// SyncHalted means that the cluster's changes are refused, because an operator takes the sync back or has done so.
+	// SyncHalted means that an operator takes the sync back, or has done so. The cluster's changes are refused, and
+	// the partition's links are held.
 	SyncHalted SyncFlags = 4
 	// SyncForgotten means that a sender was forgotten during the sync.
 	SyncForgotten SyncFlags = 8

@@ -28,7 +28,7 @@ func (r *Receiver) BeginSync(ctx context.Context, begin *Begin) (store.Sender, e
 		if held == nil {
 			return 0, refusal(RefusedState, nil, "the sender isn't known here: open it first")
 		}
-		if err := cmp.Or(r.SyncRecords().refuse(held, begin.Life), r.refuseAhead(&held.at, begin.Time)); err != nil {
+		if err := cmp.Or(r.SyncRecords().refuse(held), r.refuseAhead(&held.at, begin.Time)); err != nil {
 			return 0, err
 		}
 		r.SyncRecords().begin(r.core.Open(), held, begin.Life)
@@ -216,7 +216,7 @@ func (c *chunkCall) refusal(held *knownSender) error {
 		return refusal(RefusedState, nil, "the sender isn't known here: open it first")
 	}
 	at := &held.at
-	if err := cmp.Or(r.SyncRecords().refuse(held, chunk.Life), r.refuseTypes(at, chunk.Rows)); err != nil {
+	if err := cmp.Or(r.SyncRecords().refuse(held), r.refuseTypes(at, chunk.Rows)); err != nil {
 		return err
 	}
 	sync := at.Sync

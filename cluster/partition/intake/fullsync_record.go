@@ -29,11 +29,13 @@ type SyncState struct {
 type Decision uint8
 
 const (
-	// Halt refuses the cluster's changes, so that the sync can be taken back.
+	// Halt refuses the cluster's changes, so that the sync can be taken back. The node holds the partition's links
+	// meanwhile.
 	Halt Decision = iota + 1
 	// Accept takes the keys as they are.
 	Accept
-	// Resume ends a Halt.
+	// Resume ends a Halt. Nothing else does: a source that was forgotten, or has rebuilt one partition, may still have
+	// writes that the links would overwrite.
 	Resume
 )
 
@@ -45,6 +47,16 @@ func (s SyncRecords) Applied() map[string]store.SyncRecord {
 	return nil
 }
 
+// Halted reports whether any cluster's sync is halted, by the leader's records.
+func (s SyncRecords) Halted() bool {
+	for _, rec := range s.Applied() {
+		if rec.Has(store.SyncHalted) {
+			return true
+		}
+	}
+	return false
+}
+
 // Decide carries out a decision. Halt is refused unless the sync still has that progress. Errors are Replay's.
 func (s SyncRecords) Decide(ctx context.Context, cluster string, d Decision, progress uint64) error {
 	r := s.r
@@ -53,8 +65,6 @@ func (s SyncRecords) Decide(ctx context.Context, cluster string, d Decision, pro
 		switch {
 		case d == Halt && (rec.Began == 0 || progress != r.sources.progress(cluster)):
 			return 0, refusal(RefusedState, nil, "its link has gone on since the plan was made")
-		case d == Halt && r.core.ClosedToClients(): // the halt would stop a link for writes that can't be made
-			return 0, refusal(RefusedState, nil, "the cluster is closed to clients, so fail over first")
 		case d == Halt: // a sync that has ended here is taken back with those of other partitions
 			rec.Flags, rec.Ended = rec.Flags|store.SyncHalted|store.SyncChanged, 0
 		case !open:
@@ -62,7 +72,8 @@ func (s SyncRecords) Decide(ctx context.Context, cluster string, d Decision, pro
 		case d == Accept:
 			rec.Flags &^= store.SyncChanged | store.SyncOrphaned
 		case d == Resume && rec.Has(store.SyncHalted) && rec.Torn():
-			rec = orphaned(rec) // keys that were put back have new versions, so the rest of the sync leaves them
+			// Keys that were put back have new versions, so the rest of the sync leaves them.
+			rec.Flags = rec.Flags&^store.SyncHalted | store.SyncOrphaned
 		case d == Resume:
 			rec.Flags &^= store.SyncHalted
 		}
@@ -81,9 +92,8 @@ func (s SyncRecords) unfinished(cluster string) (store.SyncRecord, bool) {
 }
 
 // refuse returns a refusal while a sync is halted. Its rest would put new keys beside those that were put back.
-func (s SyncRecords) refuse(held *knownSender, life Life) error {
-	rec, _ := s.unfinished(held.id.Cluster)
-	if !rec.Has(store.SyncHalted) || rebuiltSince(rec, &held.at, life) {
+func (s SyncRecords) refuse(held *knownSender) error {
+	if rec, _ := s.unfinished(held.id.Cluster); !rec.Has(store.SyncHalted) {
 		return nil
 	}
 	return refusal(RefusedState, &held.at, "cluster %s has taken back a full sync from %s, and its rest would make "+
@@ -122,7 +132,7 @@ func (s SyncRecords) adopt(b *Batch, was *store.Sender, to *knownSender, life Li
 }
 
 func orphaned(rec store.SyncRecord) store.SyncRecord {
-	rec.Flags = rec.Flags&^store.SyncHalted | store.SyncOrphaned
+	rec.Flags |= store.SyncOrphaned
 	return rec
 }
 
@@ -159,8 +169,8 @@ func (s SyncRecords) advance(b *Batch, to *knownSender, copied bool) {
 	if copied {
 		rec.Flags |= store.SyncChanged
 	}
-	if !rec.Has(store.SyncOrphaned) && s.complete(to) {
-		rec.Flags, rec.Ended = rec.Flags&^store.SyncHalted, b.Event.Time
+	if !rec.Has(store.SyncOrphaned|store.SyncHalted) && s.complete(to) {
+		rec.Ended = b.Event.Time
 	}
 	if rec != was {
 		s.put(b, to.id.Cluster, rec)

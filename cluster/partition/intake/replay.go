@@ -116,7 +116,7 @@ func (c *rangeCall) refusal(held *knownSender) error {
 		return refusal(RefusedHistory, at, "its position, %s, belongs to another history than the range's (%s): "+
 			"the sender opens again, and learns whether it needs a full sync", at.Reached, c.rng.Life.History)
 	}
-	if err := r.SyncRecords().refuse(held, c.rng.Life); err != nil {
+	if err := r.SyncRecords().refuse(held); err != nil {
 		return err
 	}
 	if why := r.sources.needsSync(at, r.core.Store().Watermark()); why != "" {
