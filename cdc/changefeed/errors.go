@@ -40,6 +40,7 @@ const (
 	CodeTargetConfig    Code = "target-config"      // no such partition, or it is the source itself
 	CodeTargetRefused   Code = "target-refused"     // it refuses a request as invalid
 	CodeNeedsSync       Code = "needs-sync"         // its position is unusable: it gets a full sync
+	CodeLinkHeld        Code = "link-held"          // the source has taken back a full sync
 	CodeClock           Code = "clock-offset"       // the source's clock is too far ahead
 	CodeRegistry        Code = "registry"           // etcd can't be reached
 	CodeDefinition      Code = "definition"         // the definition makes no sense

@@ -42,3 +42,12 @@ func (s *Spec) IsLink() bool {
 	scheme := s.scheme()
 	return scheme == "zankv" || scheme == ToKafka || scheme == FromKafka
 }
+
+// Hold returns the reason why the source's nodes hold a partition of a link, or nil if they don't.
+func (f *Feed) Hold(partition uint32) *Trouble {
+	p := f.Progress[partition]
+	if p.State != Failed || p.Generation < f.Spec.Generation || p.Trouble == nil || p.Trouble.Code != CodeLinkHeld {
+		return nil
+	}
+	return p.Trouble
+}

@@ -14,6 +14,7 @@
 //	replicas   the table of namespaces and replicas
 //	metacache  metadata, also while etcd is away
 //	feedcache  the changefeeds' definitions, also when etcd loses them
+//	linkhold   holds the links to other clusters while a full sync is taken back
 //	disk       free space, and a disk that hangs
 //	auth       access rules and users
 //	lifecycle  opening, rebuilding and deleting replicas

@@ -23,6 +23,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/growth"
 	"github.com/zankv/zankv/cluster/datanode/internal/handover"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
+	"github.com/zankv/zankv/cluster/datanode/internal/linkhold"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/monitor"
 	"github.com/zankv/zankv/cluster/datanode/internal/primary"
@@ -56,7 +57,8 @@ type Node struct {
 	// The parts, in the order in which Open makes them.
 	table      *replicas.Table
 	known      *metacache.Cache
-	knownFeeds *feedcache.Cache // nil without a registry of changefeeds
+	knownFeeds *feedcache.Cache   // nil without a registry of changefeeds
+	links      *linkhold.Registry // likewise
 	auth       *auth.Guard
 	rejoin     *lifecycle.Rejoin
 	space      *disk.Space
@@ -122,6 +124,9 @@ func (n *Node) Close() error {
 	var errs []error
 	if n.feeds != nil {
 		errs = append(errs, n.feeds.Close())
+	}
+	if n.links != nil {
+		errs = append(errs, n.links.Close())
 	}
 	if n.opts.Changefeeds.CloseSinks != nil {
 		errs = append(errs, n.opts.Changefeeds.CloseSinks())

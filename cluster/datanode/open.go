@@ -27,6 +27,7 @@ import (
 	"github.com/zankv/zankv/cluster/datanode/internal/growth"
 	"github.com/zankv/zankv/cluster/datanode/internal/handover"
 	"github.com/zankv/zankv/cluster/datanode/internal/lifecycle"
+	"github.com/zankv/zankv/cluster/datanode/internal/linkhold"
 	"github.com/zankv/zankv/cluster/datanode/internal/metacache"
 	"github.com/zankv/zankv/cluster/datanode/internal/monitor"
 	"github.com/zankv/zankv/cluster/datanode/internal/primary"
@@ -78,7 +79,11 @@ func (n *Node) openMetadata() (err error) {
 	}
 	if o.Changefeeds.Registry != nil {
 		n.knownFeeds = feedcache.Open(o.Changefeeds.Registry, o.DataDir, o.Logger)
-		o.Changefeeds.Registry = n.knownFeeds
+		n.links = linkhold.New(linkhold.Options{
+			Registry: n.knownFeeds, Meta: n.known, Table: n.table, Address: o.grpcAddress(), Dial: o.dialOptions(),
+			Logger: o.Logger,
+		})
+		o.Changefeeds.Registry = n.links
 	}
 	n.audit, err = audit.Open(cmp.Or(o.AuditFile, filepath.Join(o.DataDir, "audit.log")), o.Logger.Error)
 	n.known.Audit, n.known.FirstTLS = n.audit, o.TLSMode
@@ -164,6 +169,10 @@ func (n *Node) openStreams() (err error) {
 		Limits: &o.Limits, Roles: n.roles, SyncerOnly: o.SyncerOnly,
 		Logger: o.Logger, Panics: o.Panics, ScriptHost: replicaHost{n}.scriptHost, Creating: semaphore.NewWeighted(1),
 	}
+	var stopLinks func(context.Context, string, uint32) error
+	if n.links != nil {
+		stopLinks = n.links.Stop
+	}
 	n.clusters = georep.NewClusters(georep.Options{
 		ID: n.id, ClusterID: o.ClusterID, Address: o.grpcAddress(), Meta: n.known, Table: n.table, Raft: n.raft,
 		Latency: n.latency, Feeds: n.feeds, SyncRole: o.SyncRole, Dial: n.gate.DialAny(nil),
@@ -171,7 +180,7 @@ func (n *Node) openStreams() (err error) {
 		Control: georep.Control{Etcd: o.Etcd, Drivers: o.Drivers}, Auth: n.auth,
 		Serve: serve.Options{
 			MemoryBytes: o.replayMemory(), MaxEventBytes: o.Limits.Event, Clock: o.clock(), Logger: o.Logger,
-			OpenDatabase: n.databases.CreateForPeer, Catalog: n.known,
+			OpenDatabase: n.databases.CreateForPeer, Catalog: n.known, StopLinks: stopLinks,
 			Profiles: &georep.Profiles{
 				ClusterID: o.ClusterID, Table: n.table, Meta: n.known, Registry: o.Changefeeds.Registry,
 				Roles: n.roles, Users: n.users, Logger: o.Logger,

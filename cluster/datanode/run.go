@@ -62,7 +62,7 @@ func (n *Node) Run(asked context.Context) error {
 func (n *Node) loops() []func(context.Context) error {
 	loops := n.keeper.Loops()
 	if n.knownFeeds != nil {
-		loops = append(loops, n.knownFeeds.Run, n.knownFeeds.Correct)
+		loops = append(loops, n.knownFeeds.Run, n.knownFeeds.Correct, n.links.Run)
 	}
 	return append(loops,
 		n.known.Run, n.known.Correct, n.known.CorrectTLS,

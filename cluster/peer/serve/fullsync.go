@@ -48,6 +48,13 @@ func (s fullSyncServer) Decide(ctx context.Context, r *replaypb.DecideRequest) (
 	if err := target.SyncRecords().Decide(ctx, r.GetCluster(), decision, r.GetProgress()); err != nil {
 		return nil, s.server.answer(t.problem(err))
 	}
+	// The caller writes old values next, and a link that began before the halt would carry them to the source.
+	if stop := s.server.opts.StopLinks; decision == intake.Halt && stop != nil {
+		if err := stop(ctx, t.namespace, t.number); err != nil {
+			return nil, s.server.answer(problem.New(problem.Overload, "replay: the links from %s can't be stopped: %v",
+				named(t.namespace, t.number), err))
+		}
+	}
 	s.server.opts.Logger.Info("an operator has decided about a full sync", "partition", named(t.namespace, t.number),
 		"source", clean(r.GetCluster()), "decision", r.GetDecision().String())
 	return &replaypb.DecideResponse{}, nil

@@ -37,6 +37,8 @@ type Options struct {
 	MaxCalls int
 	// OpenDatabase serves the call of that name (nil: the call is unimplemented).
 	OpenDatabase func(ctx context.Context, namespace string, number int) error
+	// StopLinks returns when no link carries a partition's changes to another cluster (nil: there are no links).
+	StopLinks func(ctx context.Context, namespace string, partition uint32) error
 	// Profiles serves the service of that name (nil: it is unimplemented).
 	Profiles Profiles
 	// Catalog serves the service Restores (nil: it is unimplemented).

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -10,7 +11,7 @@ import (
 	"github.com/zankv/zankv/replay/viakafka"
 )
 
-// Blocked is a producer or consumer that can't use a topic of its namespace.
+// Blocked is a link that its source's nodes hold, or a producer or consumer that can't use a topic of its namespace.
 type Blocked struct {
 	Cluster    string `json:"cluster"`
 	Namespace  string `json:"namespace"`
@@ -35,11 +36,27 @@ func BlockedBy(f *admin.Status) *changefeed.Trouble {
 	return nil
 }
 
-// blocked adds the blocked ends of links through Kafka.
+// holdOf returns the reason why the nodes hold some partition of a changefeed, or nil.
+func holdOf(f *admin.Status) *changefeed.Trouble {
+	for n := range f.Partitions {
+		if t := f.Hold(n); t != nil {
+			return t
+		}
+	}
+	return nil
+}
+
+// blocked adds the links that are held, and the blocked ends of links through Kafka.
 func (s *survey) blocked() {
 	for _, k := range s.all {
 		for _, f := range k.feeds {
-			if t := BlockedBy(&f); t != nil {
+			hold := holdOf(&f)
+			for i, way := range s.Ways {
+				if hold != nil && way.From == k.id && way.Namespace == f.Spec.Namespace && way.State == WayIdle {
+					s.Ways[i].State = WayHeld
+				}
+			}
+			if t := cmp.Or(hold, BlockedBy(&f)); t != nil {
 				action := remedy.Cluster{Nodes: strings.Join(k.peer.Nodes(), ",")}.Complete(t.Action)
 				s.Blocked = append(s.Blocked, Blocked{k.id, f.Spec.Namespace, f.Spec.ID, t.Reason, action})
 			}

@@ -32,7 +32,7 @@ type Standing struct {
 	// than two clusters.
 	Unreachable []string `json:"unreachable,omitempty"`
 	Gaps        []Gap    `json:"missing,omitempty"`
-	// Blocked are the ends of links through Kafka that can't use a topic.
+	// Blocked are the links that are held, and the ends of links through Kafka that can't use a topic.
 	Blocked []Blocked `json:"blocked,omitempty"`
 	// Unchecked describes what else couldn't be looked at.
 	Unchecked []string `json:"unchecked,omitempty"`
@@ -63,6 +63,7 @@ const (
 	WayPaused  = links.Paused
 	WayIdle    = links.Idle
 	WayNone    = links.None
+	WayHeld    = "held" // by the source's nodes, because it has taken back a full sync
 	WayDead    = "source silent"
 	WayMissing = "not replicated" // the target lacks the namespace
 	WayRelayed = "relayed"
