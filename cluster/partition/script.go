@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -74,7 +75,11 @@ func (s *scripts) Eval(c *command.Context, byName bool, keys, args [][]byte) err
 		reply.Error(problem)
 		return nil
 	}
-	c.Closed = s.req.Scripting.Closed
+	// Old values may be written only while the links are held. A standby stays closed for that, because clients
+	// would build on the values that are being replaced.
+	if c.Closed = s.req.Scripting.Closed; strings.HasPrefix(run.Body, command.TakesBack) {
+		c.Closed = !s.eval.peers.SyncRecords().Halted()
+	}
 	return s.revertible(run.SHA, reply, func() error { return script.Eval(c, run, keys, args, s) })
 }
 

@@ -147,7 +147,7 @@ func (a *applying) carryOut(further []int) error {
 			return err
 		}
 	}
-	if err := a.back.halt(c.Context, a.sides.A); err != nil {
+	if err := a.back.halt(c.Context, o.Databases); err != nil {
 		return err
 	}
 	r, err := apply.Run(c.Context, o)

@@ -3,13 +3,18 @@ package app
 import (
 	"context"
 	"fmt"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
 
 	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
+	"github.com/zankv/zankv/cluster/command"
 )
 
 // takingBack tells a cluster that a plan takes back its unfinished full syncs. With any other plan it does nothing.
@@ -36,9 +41,38 @@ func newTakingBack(r *plan.Reader, puts uint64) (b takingBack, err error) {
 }
 
 // halt comes before the first write. A sync that went on after an interrupted apply would otherwise end its finding,
-// and leave the keys that were put back.
-func (b takingBack) halt(ctx context.Context, in *contents.Live) error {
-	return in.Peer.DecideFullSyncs(ctx, b.syncs, replaypb.DecideRequest_HALT)
+// and leave the keys that were put back. The nodes hold the links from then on, and take the scripts of the databases'
+// clients even while the cluster is closed.
+func (b takingBack) halt(ctx context.Context, databases map[int]apply.Sides) error {
+	if b.syncs == nil {
+		return nil
+	}
+	for _, d := range databases {
+		d.Redis[0].AddHook(markScripts{})
+	}
+	err := databases[0].A.Peer.DecideFullSyncs(ctx, b.syncs, replaypb.DecideRequest_HALT)
+	if err != nil && strings.Contains(err.Error(), "fail over first") { // the refusal of release 1.5.0
+		return failure.New(failure.Refused, "upgrade the nodes. Or keep the clients away, stop the syncers from this "+
+			"cluster, and run zankv-repair failover with --force", "%w", err)
+	}
+	return err
+}
+
+// markScripts is a hook of a Redis client that marks the scripts of its pipelines with command.TakesBack.
+type markScripts struct{}
+
+func (markScripts) DialHook(next redis.DialHook) redis.DialHook          { return next }
+func (markScripts) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
+
+func (markScripts) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return func(ctx context.Context, all []redis.Cmder) error {
+		for _, cmd := range all {
+			if args := cmd.Args(); cmd.Name() == "eval" {
+				args[1] = command.TakesBack + strings.TrimPrefix(fmt.Sprint(args[1]), command.DeclaredKeysOnly)
+			}
+		}
+		return next(ctx, all)
+	}
 }
 
 // end ends the finding. Call it when all put lines are carried out.

@@ -29,7 +29,7 @@ no key. The exit code is 1 while a partition is inconsistent.`,
 			clusterFlag(program.LocalNode, "the sync's target"),
 			&cli.StringFlag{Name: "namespace", Value: "default", Usage: "`NAME` of the namespace"},
 			&cli.BoolFlag{Name: "accept", Usage: "keep the keys as they are, and end the finding"},
-			&cli.BoolFlag{Name: "resume", Usage: "let a sync that was taken back go on, without failback"},
+			&cli.BoolFlag{Name: "resume", Usage: "let the links run after a sync was taken back, without failback"},
 			&cli.BoolFlag{Name: "no-confirm", Usage: "don't ask before --accept or --resume"},
 			timeoutFlag(5 * time.Minute), jsonFlag(),
 		},
@@ -73,7 +73,8 @@ func decideFullSync(c *cli.Context, cluster *client.Cluster, all client.FullSync
 	question := "Keep the inconsistent keys of %s?"
 	if c.Bool("resume") {
 		chosen, decision = all.Where(client.FullSync.IsHalted), replaypb.DecideRequest_RESUME
-		question = "In %s, the keys that were put back stay old, and the others get the source's values. Go on?"
+		question = "In %s, the links run again. If the source returns, the keys that were put back overwrite its " +
+			"later writes, which nothing saves, and the other keys get its values. Go on?"
 	}
 	if len(chosen) == 0 || !c.Bool("accept") && !c.Bool("resume") {
 		return all, nil
@@ -96,7 +97,8 @@ func showFullSync(c *cli.Context, way *wayback.Way, halted int) error {
 		text = withAccess(c)(way.Text(time.Now()))
 	}
 	if halted > 0 {
-		text += fmt.Sprintf("In %s, a sync was halted to take it back. Its link waits for failback.\n",
+		text += fmt.Sprintf("In %s, a sync was halted to take it back. "+
+			"The links in both directions wait for failback.\n",
 			term.Count(halted, "partition"))
 	}
 	_, err := io.WriteString(c.App.Writer, text)
