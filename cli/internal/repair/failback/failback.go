@@ -13,6 +13,7 @@
 //  3. It never forgets a cluster or deletes a topic, and discards a restored cluster only on request.
 //  4. A dry run changes nothing, neither in the clusters nor on disk.
 //  5. Before it makes an unsent write void, each changefeed that will miss that write has a gap on record.
+//  6. If B has taken back a full sync, A's later content of each key is on disk before the nodes release B's links.
 package failback
 
 import (

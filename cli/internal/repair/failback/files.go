@@ -25,7 +25,7 @@ import (
 //
 //	NAMESPACE-TIME.jsonl   A's unsent writes up to that time, as export writes them
 //	NAMESPACE.undo         the contents that lost, or that a link may overwrite
-//	NAMESPACE.unsent.undo  A's content of the keys whose unsent writes its log has dropped
+//	NAMESPACE.unsent.undo  A's content of the keys whose unsent writes its log has dropped, or B has taken back
 //	NAMESPACE-TIME.plan    the keys that differed at that time, for apply
 type files struct {
 	dir   string

@@ -66,6 +66,9 @@ func (s *saving) save(ctx context.Context) (string, error) {
 		open = append(open, s.foreseenQuestions()...)
 	}
 	if err = cmp.Or(err, open.err()); err == nil && !s.Switch.DryRun {
+		if err := taken.save(ctx, s.deliveries); err != nil {
+			return "", err
+		}
 		if err := s.prepare(ctx); err != nil {
 			return "", err
 		}

@@ -26,6 +26,30 @@ func (l *Link) FullSync(ctx context.Context, keys [][]byte) ([]*Effect, error) {
 	})
 }
 
+// WrittenAfter returns those of some unequal keys that the source has written or deleted after a time (ns).
+func (l *Link) WrittenAfter(ctx context.Context, keys [][]byte, time int64) (written [][]byte, err error) {
+	var absent [][]byte
+	err = l.source.Rows(ctx, keys, func(k *contents.KeyRows) error {
+		if l.translate(k); len(k.Rows) == 0 && k.Base.Born <= time { // a rebuilt partition has lost the key
+			absent = append(absent, k.Key)
+		} else if lastUnsent(k.Rows, time) != 0 {
+			written = append(written, k.Key)
+		}
+		return nil
+	})
+	if err != nil || len(absent) == 0 {
+		return written, err
+	}
+	// The source drops a tombstone once the target has it, and the target may have put the key back since.
+	err = l.target.Rows(ctx, absent, func(k *contents.KeyRows) error {
+		if l.translate(k); len(k.Rows) > 0 && !l.byClients(k.Rows[0].Version) {
+			written = append(written, k.Key)
+		}
+		return nil
+	})
+	return written, err
+}
+
 // merger returns the merger for a snapshot. A failback runs both links, so the source gets the target's changes.
 func (t *trial) merger(of *feed.SnapshotBase) *conflict.SnapshotMerger {
 	m := &conflict.SnapshotMerger{Env: &t.env, Told: true, Base: event.Version{Time: of.Time, Cluster: sourceNumber}}
