@@ -141,7 +141,8 @@ func failoverCommand() *cli.Command {
 		Description: `Each step is checked before the next one starts:
    check   check that --to is healthy, and that the other cluster is dead: no changes come from it, and the nodes \
            in --from-nodes, if given, don't answer or have no leaders. If the changes came through Kafka, wait \
-           until --to has applied the topic
+           until --to has applied the topic. If a full sync has left --to inconsistent and can be taken back, \
+           print the way back, and leave --to closed
    record  write a report (JSON and text) with the positions up to which --to has the dead cluster's changes, and \
            with its own positions. Later changes of the dead cluster are missing
    open    close what answers of the other cluster, and let clients write to --to

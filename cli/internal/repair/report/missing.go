@@ -41,6 +41,9 @@ func (f *Failover) assess(ctx context.Context, report *Report) error {
 	if report.Incomplete {
 		report.Missing = append(report.Missing, "the rest of a full sync")
 	}
+	if report.takenBack {
+		report.Missing = append(report.Missing, "the writes of the full sync that was taken back")
+	}
 	for _, have := range report.Have {
 		for _, p := range have.Places {
 			if len(p.CutKey) > 0 {

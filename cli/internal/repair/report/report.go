@@ -61,6 +61,8 @@ type Report struct {
 	linkOptions        string // of zankv-cdc sync
 	switchOptions      string
 	top                *replaypb.TopologyResponse // of To
+	// takenBack says that some partition has returned to its state before a full sync.
+	takenBack bool
 }
 
 const reportFormat = 1
@@ -111,6 +113,10 @@ func (report *Report) add(namespace, hash string, places []*replaypb.PlacesRespo
 			links.Position(p.Applied).String()})
 		// Each partition hears of a growth of From by itself, and so has its own number of senders.
 		senders, wanted := uint32(0), uint32(1)
+		back := slices.IndexFunc(p.Syncs, func(s *replaypb.SyncRecord) bool {
+			return s.Cluster == report.From && s.Halted && !s.Changed
+		})
+		report.takenBack = report.takenBack || back >= 0
 		for _, s := range p.Senders {
 			if s.Sender.GetCluster() != report.From || s.Sender.GetNamespace() != namespace {
 				continue
@@ -124,11 +130,14 @@ func (report *Report) add(namespace, hash string, places []*replaypb.PlacesRespo
 				h = &checkpointRange{at: links.Position(s.Reached.GetPosition()), time: math.MaxInt64}
 				have[s.Sender.GetPartition()] = h
 			}
+			if back >= 0 { // the checkpoint still tells how far the sync had come
+				s = &replaypb.SenderPlace{Reached: s.Reached, Time: min(s.Time, p.Syncs[back].Had)}
+			}
 			report.Incomplete = report.Incomplete || s.Base != nil
 			senders, wanted = senders+1, cut.Sharing(uint32(n), from).Count
 			h.add(uint32(n), s)
 		}
-		lacking = lacking || senders < wanted
+		lacking = lacking || senders < wanted && back < 0
 	}
 	report.Incomplete = report.Incomplete || lacking && len(have) > 0
 	least = math.MaxInt64

@@ -16,6 +16,7 @@ import (
 	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/repair/links"
+	"github.com/zankv/zankv/cli/internal/repair/wayback"
 	"github.com/zankv/zankv/cli/internal/term"
 )
 
@@ -49,7 +50,7 @@ func (report *Report) text() string {
 	_, _ = t.WriteTo(&b) // writing to memory can't fail
 	report.gaps(&b)
 	report.verdict(&b)
-	if text := report.WayBack(); text != "" {
+	if text := wayback.Text(report.WaysBack, report.Others, time.Now()); text != "" {
 		b.WriteString("\n" + text)
 	}
 	fmt.Fprintf(&b, "\nThe partitions of %s were at these positions when it was opened to clients:\n\n", report.To)
@@ -65,18 +66,6 @@ func (report *Report) text() string {
 	report.survivors(&b)
 	report.advice(&b)
 	return b.String()
-}
-
-// WayBack returns the lines about the namespaces that a full sync has left inconsistent, or "".
-func (report *Report) WayBack() (text string) {
-	for _, w := range report.WaysBack {
-		text += w.Text(time.Now())
-	}
-	if text != "" && len(report.Others) > 0 {
-		text += fmt.Sprintf("Links carry the earlier values to %s too. If that has newer data, fail over there "+
-			"instead.\n", strings.Join(report.Others, ", "))
-	}
-	return text
 }
 
 // part describes a checkpoint within an event, or a full sync.

@@ -9,7 +9,9 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/shell"
 	"github.com/zankv/zankv/cdc/base/wait"
+	clusterclient "github.com/zankv/zankv/cdc/client"
 	"github.com/zankv/zankv/cdc/client/replaypb"
+	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/failure"
 	"github.com/zankv/zankv/cli/internal/repair/links"
 	"github.com/zankv/zankv/cli/internal/repair/report"
@@ -152,6 +154,9 @@ func (b *backlog) drain(ctx context.Context, t *report.Topic) error {
 			before, moved = at, time.Now()
 		}
 		if time.Since(moved) > drainStall {
+			if cut, err := b.onlyCutSyncs(ctx, t); cut || err != nil {
+				return err
+			}
 			return b.refuseUnlessForced(failure.New(failure.Refused, fmt.Sprintf("start or resume the consumer: "+
 				"zankv-cdc sync --source %s --target %s; --force opens %s anyway", shell.Word(t.URI), b.To, to),
 				"%s", t.Lacking(to)))
@@ -163,6 +168,25 @@ func (b *backlog) drain(ctx context.Context, t *report.Topic) error {
 			return err
 		}
 	}
+}
+
+// onlyCutSyncs reports whether all unapplied changes of a topic are for databases whose full sync has a way back, or
+// was taken back. No consumer can apply those, and --force would open To before the way back.
+func (b *backlog) onlyCutSyncs(ctx context.Context, t *report.Topic) (bool, error) {
+	rest := report.Topic{}
+	for _, n := range t.Namespaces {
+		places, err := links.PlacesIn(ctx, b.To, n.Name)
+		if err != nil {
+			return false, err
+		}
+		if !slices.ContainsFunc(client.FullSyncsIn(clusterclient.Database{}, places), func(s client.FullSync) bool {
+			return s.Cluster == b.link.From.ID && (s.Halted || s.Torn() && s.NoWayBack == "")
+		}) {
+			rest.Namespaces = append(rest.Namespaces, n)
+		}
+	}
+	err := rest.Compare(ctx, b.link)
+	return len(rest.Unapplied) == 0, err
 }
 
 // inTopic reports whether a topic has a partition's log up to a position. A consumer may still move

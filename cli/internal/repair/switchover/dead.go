@@ -93,6 +93,9 @@ func (f *failover) check(ctx context.Context) (found string, err error) {
 	} else {
 		err = f.checkDead(ctx)
 	}
+	if err == nil || failure.Of(err).Code == failure.Refused {
+		err = f.checkTorn(ctx, err)
+	}
 	if err == nil {
 		err = checkApplication(ctx, f.run)
 	}
@@ -100,6 +103,29 @@ func (f *failover) check(ctx context.Context) (found string, err error) {
 		_, err = f.report(ctx)
 	}
 	return found, err
+}
+
+// checkTorn adds the way back from unfinished full syncs to the result of checkDead.
+func (f *failover) checkTorn(ctx context.Context, refusal error) error {
+	if err := f.torn.read(ctx, f.to.names()); err != nil {
+		return err
+	}
+	answers := f.facts.Answering != nil && !f.facts.Leaderless // its link can finish the sync
+	switch {
+	case f.repeated || answers || !f.torn.hasWayBack():
+		return refusal
+	case refusal != nil:
+		return advise(failure.Of(refusal), "Before you force it, %s", f.torn.advice())
+	case f.Force:
+		return nil
+	}
+	f.facts.Namespaces = f.journal.Namespaces
+	r, err := f.facts.Report(ctx)
+	if err != nil {
+		return err
+	}
+	f.torn.show(r.Others)
+	return f.torn.refusal()
 }
 
 // electionWithin is how long a partition of the old primary may lack a leader before it counts as dead.

@@ -15,7 +15,7 @@ import (
 )
 
 // Failover opens To although From is dead, and writes a report of what To has. It may be repeated. It fails
-// with failure.Missing if To is open, but known to lack data.
+// with failure.Missing if To is open, but known to lack data. It leaves To closed while a full sync can be taken back.
 func Failover(ctx context.Context, o Options) error {
 	link, namespaces, err := findDead(ctx, &o)
 	if err != nil {
@@ -26,7 +26,7 @@ func Failover(ctx context.Context, o Options) error {
 		return err
 	}
 	defer f.journal.file.close()
-	f.journal.Namespaces, f.backlog.run, f.facts.Link = namespaces, f.run, link
+	f.journal.Namespaces, f.backlog.run, f.torn.run, f.facts.Link = namespaces, f.run, f.run, link
 	f.steps = f.allSteps()
 	for _, s := range f.steps {
 		if err := f.do(ctx, s); err != nil {
@@ -48,6 +48,7 @@ type failover struct {
 	from, to sides
 	// repeated: To is the sole primary already, and From isn't seen open.
 	repeated bool
+	torn     torn
 }
 
 func (f *failover) allSteps() []step {
@@ -118,27 +119,12 @@ func (f *failover) record(ctx context.Context) (string, error) {
 	if r.Incomplete {
 		f.warn("a full sync of %s was under way, so the data in %s is incomplete: see the report", r.From, r.To)
 	}
-	if err := f.showWayBack(ctx, r); err != nil {
-		return "", err
-	}
+	f.torn.show(r.Others)
 	if len(r.Unreplicated) > 0 {
 		f.warn("%s", r.NeverReached())
 	}
 	return fmt.Sprintf("%s.json and .txt list the writes that %s has of %s, up to %s. Not checked: %s",
 		f.reportFile(), r.To, r.From, r.Until, strings.Join(r.Unchecked, "; ")), nil
-}
-
-// showWayBack prints the way back from unfinished full syncs.
-func (f *failover) showWayBack(ctx context.Context, r *report.Report) (err error) {
-	if f.repeated && r.WaysBack != nil { // an operator may have taken the sync back since that report
-		if r, err = f.facts.Report(ctx); err != nil {
-			return err
-		}
-	}
-	for line := range strings.Lines(r.WayBack()) {
-		f.say(Line{Step: f.current, State: Detail, Message: strings.TrimSuffix(line, "\n")})
-	}
-	return nil
 }
 
 func (f *failover) reportFile() string {
@@ -249,11 +235,15 @@ func (f *failover) aftermath() string {
 		others = fmt.Sprintf(". %s may have other last writes of %s: zankv-repair status --clusters %s "+
 			"shows that, with the remedy", strings.Join(f.journal.Others, ", "), dead, to)
 	}
-	return fmt.Sprintf("clients can write to %s: point them there. When %s is back, run zankv-repair failback "+
+	next := ": point them there"
+	if len(f.torn.ways) > 0 {
+		next = ", but a full sync has left it inconsistent. Before clients write, " + f.torn.advice()
+	}
+	return fmt.Sprintf("clients can write to %s%[8]s. When %[2]s is back, run zankv-repair failback "+
 		"--from %[5]s --to %[4]s%[6]s, or follow the steps in %[3]s.txt. These list the unreplicated writes "+
 		"of %[2]s, and the keys that still differ: zankv-repair loss --nodes %[4]s --survivor %[5]s%[7]s, and "+
 		"zankv-repair diff --a %[4]s --b %[5]s%[7]s",
-		f.link.To.ID, dead, f.journal.Report, from, to, f.flags(), namespace) + others
+		f.link.To.ID, dead, f.journal.Report, from, to, f.flags(), namespace, next) + others
 }
 
 // missing returns the error of a failover whose survivor is known to lack data, or nil.
@@ -266,6 +256,9 @@ func (f *failover) missing() error {
 		return failure.New(failure.Missing, "without --dry-run it is opened anyway", "%s lacks data of %s: %s", to,
 			from, lacks)
 	}
-	return failure.New(failure.Missing, "the failover is done; "+f.journal.Report+".txt says how to get the data",
-		"clients can write to %s, but it lacks data of %s: %s", to, from, lacks)
+	action := "the failover is done; " + f.journal.Report + ".txt says how to get the data"
+	if len(f.torn.ways) > 0 {
+		action += ". Before clients write, " + f.torn.advice()
+	}
+	return failure.New(failure.Missing, action, "clients can write to %s, but it lacks data of %s: %s", to, from, lacks)
 }

@@ -72,12 +72,38 @@ func Of(nodes, namespace string, records client.FullSyncs) *Way {
 	return w
 }
 
+// Advice is the short form of Text, for a command's last lines.
+func (w *Way) Advice() string {
+	if w.Commands == nil {
+		return fmt.Sprintf("namespace %s has no way back: wait for the source, restore a backup, or keep its keys "+
+			"with `%s`", w.Namespace, w.Accept)
+	}
+	backup := ""
+	if w.needsBackup() {
+		backup = ", where " + backupDir + " has a backup of this cluster"
+	}
+	return fmt.Sprintf("take the full sync back with `%s`%s; or keep the keys with `%s`",
+		strings.Join(w.Commands, " && "), backup, w.Accept)
+}
+
 func (w *Way) began() time.Time {
 	return slices.MinFunc(w.Partitions, func(a, b Partition) int { return a.Began.Compare(b.Began) }).Began
 }
 
 func (w *Way) needsBackup() bool {
 	return slices.ContainsFunc(w.Partitions, func(p Partition) bool { return p.NeedsBackup })
+}
+
+// Text describes the ways of several namespaces, or returns "". others are the third clusters.
+func Text(all []*Way, others []string, now time.Time) (text string) {
+	for _, w := range all {
+		text += w.Text(now)
+	}
+	if text != "" && len(others) > 0 {
+		text += fmt.Sprintf("If %s has newer data, fail over there instead. Otherwise links from here to there wait "+
+			"for failback, and then carry the earlier values.\n", strings.Join(others, ", "))
+	}
+	return text
 }
 
 // Text returns lines for people. Commands are indented.
@@ -97,7 +123,7 @@ func (w *Way) Text(now time.Time) string {
 			term.Seconds(max(now.Sub(p.ReturnsTo).Seconds(), 0)))
 	}
 	if w.Commands != nil {
-		say("To return to that last consistent state, run this after the failover, and before clients write:")
+		say("To return to that last consistent state, run this before clients write. The cluster may be closed:")
 		say("     %s", strings.Join(w.Commands, "\n     "))
 	}
 	if w.needsBackup() {
