@@ -39,6 +39,7 @@
 //     changes.
 //  14. After a failback, each unsent order has its event in those topics, or they have a new gap on record.
 //  15. If the primary dies during a full sync, accounts add up after the printed way back, and after a failback.
+//     Even if both syncers run throughout, the old primary keeps its last writes until that failback.
 //
 //zankv:test system alone norace
 package drills

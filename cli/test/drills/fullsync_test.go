@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -49,11 +50,18 @@ func (d *drill) transfer() {
 	}
 }
 
+func (d *drill) balances(c *cluster) (all []int) {
+	for n := range accounts {
+		all = append(all, sure(c.clients[0].HGet(d.ctx, account(n), "cents").Int())(d))
+	}
+	return all
+}
+
 // audit returns an error if a cluster has a part of a transfer, or of the journal.
 func (d *drill) audit(c *cluster) error {
 	sum := 0
-	for n := range accounts {
-		sum += sure(c.clients[0].HGet(d.ctx, account(n), "cents").Int())(d)
+	for _, balance := range d.balances(c) {
+		sum += balance
 	}
 	if n := sure(c.clients[0].LLen(d.ctx, journal).Result())(d); sum != accounts*cents || n != pages {
 		return fmt.Errorf("%s has %d cents and %d pages, want %d and %d", c, sum, n, accounts*cents, pages)
@@ -75,10 +83,11 @@ func (c slowLine) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// tearStandby lets the primary die while a full sync copies the journal.
-func (d *drill) tearStandby() {
+// tearStandby lets the primary die while a full sync copies the journal. It returns the primary's last balances.
+func (d *drill) tearStandby() (last []int) {
 	d.stopSending()
 	d.transfer()
+	last = d.balances(d.primary)
 	d.pad(d.primary)
 	d.dropLog(d.primary)
 	host, cut := d.primary.Host.Neighbour(), &atomic.Bool{}
@@ -98,24 +107,29 @@ func (d *drill) tearStandby() {
 	}
 	cut.Store(true)
 	d.stop(d.primary)
+	return last
 }
 
-// dieInFullSync checks rule 15. It ends with two equal clusters.
-func (d *drill) dieInFullSync() {
+// dieInFullSync checks rule 15. It ends with two equal clusters. With linked, both syncers run through the way back.
+func (d *drill) dieInFullSync(linked bool) {
 	d.openBank()
+	if linked {
+		d.link(d.standby)
+	}
 	d.catchUp()
 	backups := d.TempDir()
 	d.run("backup --qps 0 --nodes " + d.standby.GRPC + " --data-dir " + backups)
-	d.tearStandby()
+	last := d.tearStandby()
 	pass(5 * time.Second)
-	d.unlink(d.standby)
+	if linked {
+		d.link(d.primary)
+	} else {
+		d.unlink(d.standby)
+	}
 	d.primary, d.standby, d.report = d.standby, d.primary, nil
 	d.model.failOver()
 	failover := d.command("failover")
-	if d.kafka != nil { // as the runbook says
-		failover += " --force"
-	}
-	way := regexp.MustCompile(`zankv-repair (undo|apply) .*`).FindAllString(d.run(failover, 7).String(), -1)
+	way := regexp.MustCompile(`(?m)^ +zankv-repair (undo|apply) .*`).FindAllString(d.run(failover, 3).String(), -1)
 	if len(way) != 2 || d.audit(d.primary) == nil {
 		d.Fatalf("want a torn cluster and two commands, got %q", way)
 	}
@@ -123,24 +137,34 @@ func (d *drill) dieInFullSync() {
 		way = []string{d.command("--command fullsync"), d.command("apply fullsync.plan")}
 	}
 	d.run("backup --again --nodes "+d.primary.GRPC+" --data-dir "+backups, 3)
-	d.run(strings.Replace(way[0], "BACKUP-DIR", backups, 1))
-	d.run(way[1])
+	d.run(strings.TrimSpace(strings.Replace(way[0], "BACKUP-DIR", backups, 1)))
+	d.run(strings.TrimSpace(way[1]))
 	d.run("zankv-repair fullsync --nodes " + d.primary.GRPC)
+	d.run(failover, 7)
 	d.must(errors.Join(d.audit(d.primary), d.differences(d.primary)))
 
 	d.transfer()
 	d.start(d.standby)
-	d.failbackWith("--export-only")
+	if linked {
+		d.link(d.standby)
+		pass(time.Minute)
+		if got := d.balances(d.standby); !slices.Equal(got, last) {
+			d.Fatalf("before failback, the old primary has the balances %d, want %d", got, last)
+		}
+		d.finish(d.spawn(d.failbackLine("--export-only")))
+	} else {
+		d.failbackWith("--export-only")
+	}
 	d.unsent = nil
 	d.must(errors.Join(d.audit(d.primary), d.audit(d.standby)))
 	d.do("delprefix bank:")
 }
 
 func TestDeathInAFullSync(t *testing.T) {
-	play(t, 1, setup{partitions: [2]int{2, 3}, delay: farAway}, func(d *drill) {
+	play(t, 1, setup{partitions: [2]int{2, 3}, delay: farAway, sentinel: true}, func(d *drill) {
 		d.work(40)
-		for range 2 { // the second standby has dropped its log
-			d.dieInFullSync()
+		for _, linked := range []bool{true, false} { // the second standby has dropped its log
+			d.dieInFullSync(linked)
 			d.verify()
 		}
 	})

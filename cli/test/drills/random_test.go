@@ -59,6 +59,12 @@ func TestDrills(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 1}}, scene) })
 	}
+	t.Run("death in a full sync", func(t *testing.T) {
+		play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 2}}, func(d *drill) {
+			d.dieInFullSync(true)
+			d.verify()
+		})
+	})
 	t.Run("death after the commit", func(t *testing.T) {
 		play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 1}, failback: true}, (*drill).dieAfterCommit)
 	})
@@ -138,7 +144,7 @@ func (d *drill) proceedAtRandom() {
 		d.growWhileLagging()
 	}
 	if !d.mesh && d.topic == "" && d.oneIn(6) { // a third cluster would have the writes, and topics hold the log
-		d.dieInFullSync()
+		d.dieInFullSync(d.oneIn(2))
 		return
 	}
 	d.readyTopics()
@@ -235,7 +241,7 @@ func TestRunbook(t *testing.T) {
 	play(t, testkit.Seed(t), setup{}, func(d *drill) {
 		d.manualOnly = true
 		d.work(80)
-		d.dieInFullSync()
+		d.dieInFullSync(true)
 		d.switchWith((*handover).undisturbed)
 		d.backUp()
 		for _, way := range []func(){

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -24,7 +25,9 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cli/internal/client"
 	"github.com/zankv/zankv/cli/internal/program"
+	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cli/test/virtual"
+	"github.com/zankv/zankv/cluster/command"
 )
 
 // pair is a primary a, and its standby b, which is the site's cluster. Both use two databases.
@@ -184,10 +187,44 @@ func (p *pair) tear() string {
 }
 
 // failOver returns the printed way back.
-func (p *pair) failOver(texts ...string) []string {
+func (p *pair) failOver(code int, options string, texts ...string) []string {
 	p.Helper()
-	out := p.run(7, "zankv-repair failover --to "+p.b.GRPC+" --from-nodes "+p.a.GRPC, texts...)
-	return regexp.MustCompile(`zankv-repair (undo|apply) .*`).FindAllString(out, -1)
+	out := p.run(code, "zankv-repair failover --to "+p.b.GRPC+" --from-nodes "+p.a.GRPC+" "+options, texts...)
+	way := regexp.MustCompile(`(?m)^ +zankv-repair (undo|apply) .*`).FindAllString(out, -1)
+	lines := strings.Split(strings.TrimSpace(out), "\n")
+	if way != nil && (strings.Contains(out, "point them there") || !strings.Contains(lines[len(lines)-1], "fullsync")) {
+		p.Fatalf("failover doesn't end with the way back:\n%s", out)
+	}
+	return way
+}
+
+// takeBack runs the way back that failover prints for a standby with the whole log.
+func (p *pair) takeBack() {
+	p.Helper()
+	way := p.failOver(3, "")
+	p.run(0, way[0])
+	p.run(0, way[1]+" --no-confirm")
+}
+
+func (p *pair) wantClosed() {
+	p.Helper()
+	err := p.b.Client(0).Eval(p.Context(), "return redis.call('SET', KEYS[1], 1)", []string{"k"}).Err()
+	if !apply.Closed(err) {
+		p.Fatalf("a client's script gets %v, want the error of a closed cluster", err)
+	}
+}
+
+// wantHeld waits for the syncers, and checks that the tools explain why b's links don't run. It returns the command
+// that releases them.
+func (p *pair) wantHeld() string {
+	p.Helper()
+	p.pass(time.Minute)
+	const why = "the nodes hold this link: a full sync from dc-far was taken back"
+	if _, out := p.try("zankv-repair status --clusters " + p.b.GRPC); !strings.Contains(out, why) {
+		p.Fatalf("status doesn't explain the hold:\n%s", out)
+	}
+	out := p.run(1, "zankv-cdc doctor --nodes "+p.b.GRPC, "link-held", why)
+	return regexp.MustCompile(`zankv-repair fullsync .* --resume`).FindString(out)
 }
 
 func (p *pair) wantFinding(want bool) {
@@ -218,6 +255,8 @@ func (p *pair) goBack(backup bool) {
 		p.backUp()
 		p.b.Grow(p.T, 2*p.b.Partitions)
 	}
+	p.sync(p.b, p.a, "1GB") // nobody stops it
+	p.pass(time.Minute)
 	p.outgrow()
 	after := p.read(p.a)
 	if out := p.tear(); strings.Contains(out, "no way back") != backup {
@@ -227,32 +266,127 @@ func (p *pair) goBack(backup bool) {
 		p.Fatal("the standby isn't torn")
 	}
 	p.wantFinding(true)
-	way := p.failOver("default_db1-0", "can return to the writes of dc-far up to", " ago")
+	way := p.failOver(3, "", "default_db1-0", "can return to the writes of dc-far up to", " ago", "stays closed")
 	p.wantFinding(true)
 	p.run(0, strings.Replace(way[0], "BACKUP-DIR", "backup", 1))
 	p.run(0, way[1]+" --no-confirm")
+	p.wantClosed()
 	p.wantContent(p.b, before)
 	p.wantFinding(false)
-	if _, out := p.try("zankv-repair status"); strings.Contains(out, "isn't consistent") || p.failOver() != nil {
-		p.Errorf("status or a repeated failover still shows the sync:\n%s", out)
+	if _, out := p.try("zankv-repair status"); strings.Contains(out, "isn't consistent") {
+		p.Errorf("status still shows the sync:\n%s", out)
+	}
+	for range 2 {
+		if p.failOver(7, "", "point them there", ": the writes of the full sync that was taken back") != nil {
+			p.Error("failover still shows the way back")
+		}
 	}
 
-	// A syncer that starts with the old primary delivers nothing.
+	// No syncer delivers anything when the old primary returns.
 	p.a.Start(p.T)
 	p.sync(p.a, p.b, "1GB")
-	p.pass(time.Minute)
+	p.wantHeld()
 	p.wantContent(p.b, before)
+	p.wantContent(p.a, after)
 	failback := "zankv-repair failback --dir saved --from " + p.b.GRPC + " --to " + p.a.GRPC
 	p.run(3, failback, "add --export-only: ")
-	p.sync(p.b, p.a, "1GB")
+	p.wantHeld()
+	p.wantContent(p.a, after)
 	p.run(0, failback+" --export-only --standby")
 	p.wantContent(p.a, before)
 	p.wantContent(p.b, before)
 	p.wantFinding(false)
 	p.run(0, "zankv-repair apply --no-confirm saved/default.unsent.undo")
-	p.run(0, way[1]+".undo --no-confirm")
 	p.run(0, failback)
 	p.wantContent(p.a, after)
+}
+
+// The hold outlasts whatever may happen while the primary is away, and covers a link that could relay the old values.
+func TestLinksStayHeld(t *testing.T) {
+	withPair(t, 1, 1, func(p *pair) {
+		p.catchUp()
+		third := &virtual.Cluster{ID: "dc-c", Host: p.network.Host(), Partitions: 1, Logger: p.b.Logger}
+		third.Start(p.T)
+		p.sync(p.b, third, "1GB")
+		p.outgrow()
+		p.tear()
+		p.pass(time.Minute)
+		torn := p.read(third)
+		p.takeBack()
+		p.failOver(7, "")
+		for _, event := range []func(){
+			func() {},
+			func() { p.run(0, "zankv-cdc changefeed resume -c sync-default-to-dc-c") },
+			func() { p.b.Stop(); p.b.Start(p.T) },
+			func() { p.forget(p.a) },
+			func() { p.b.AllowFullSync = true; p.b.Grow(p.T, 2) },
+		} {
+			event()
+			p.wantHeld()
+			p.wantContent(third, torn)
+		}
+		p.run(0, p.wantHeld()+" --no-confirm")
+		p.pass(2 * time.Minute)
+		for shelf := range shelves { // the growth has caused a full sync, in which sets may diverge
+			if got := third.Client(0).Get(p.Context(), fmt.Sprintf("s%02d:string", shelf)).Val(); got != "old" {
+				p.Fatalf("after the release, the third cluster has %q on shelf %d", got, shelf)
+			}
+		}
+	})
+}
+
+func (p *pair) forget(c *virtual.Cluster) {
+	url := "http://" + p.b.HTTP + "/syncer/forget/" + c.ID + "?namespace=default"
+	answer, err := direct.HTTP(1, p.dial).Post(url, "", nil)
+	p.must(err)
+	if p.must(answer.Body.Close()); answer.StatusCode != http.StatusOK {
+		p.Fatalf("%s: %s", url, answer.Status)
+	}
+}
+
+func TestRebuiltPrimaryAfterTheWayBack(t *testing.T) {
+	withPair(t, 1, 1, func(p *pair) {
+		p.catchUp()
+		before := p.read(p.a)
+		p.outgrow()
+		p.tear()
+		p.takeBack()
+		p.failOver(7, "")
+		p.forget(p.a)
+		p.a = &virtual.Cluster{ID: p.a.ID, Host: p.network.Host(), Partitions: 1, Logger: p.b.Logger}
+		p.a.Start(p.T)
+		p.run(0, "zankv-repair close --nodes "+p.a.GRPC)
+		p.sync(p.a, p.b, "1GB")
+		p.sync(p.b, p.a, "1GB")
+		p.wantHeld()
+		p.run(0, "zankv-repair failback --rebuilt --dir saved --from "+p.b.GRPC+" --to "+p.a.GRPC)
+		p.wantContent(p.a, before)
+		if saved, _ := filepath.Glob("saved/*.unsent.undo"); saved != nil {
+			p.Errorf("%s counts the lost keys as deleted", saved)
+		}
+	})
+}
+
+// The standby has taken the sync back, but is never opened.
+func TestPrimaryReturnsBeforeTheFailover(t *testing.T) {
+	withPair(t, 1, 2, func(p *pair) {
+		p.catchUp()
+		p.sync(p.b, p.a, "1GB")
+		p.pass(time.Minute)
+		p.outgrow()
+		after := p.read(p.a)
+		p.tear()
+		p.takeBack()
+		p.a.Start(p.T)
+		p.sync(p.a, p.b, "1GB")
+		p.wantHeld()
+		rejoin := "zankv-repair failback --standby --from " + p.a.GRPC + " --to " + p.b.GRPC
+		p.run(3, rejoin, "would deliver old values")
+		p.run(0, rejoin+" --export-only")
+		p.wantContent(p.a, after)
+		p.wantContent(p.b, after)
+		p.wantClosed()
+	})
 }
 
 func TestFailbackFinishesAFullSync(t *testing.T) {
@@ -261,7 +395,7 @@ func TestFailbackFinishesAFullSync(t *testing.T) {
 		p.outgrow()
 		after := p.read(p.a)
 		p.tear()
-		p.failOver()
+		p.failOver(7, "--force", "Before clients write")
 		p.undo(0, "--command fullsync")
 		p.a.Start(p.T)
 		p.sync(p.a, p.b, "1GB")
@@ -280,7 +414,7 @@ func TestFirstSyncHasNoWayBack(t *testing.T) {
 		if out := p.tear(); !strings.Contains(out, "it is the first full sync") {
 			p.Errorf("the syncer doesn't warn:\n%s", out)
 		}
-		if way := p.failOver("no way back", "it is the first full sync"); way != nil {
+		if way := p.failOver(7, "", "no way back", "it is the first full sync"); way != nil {
 			p.Errorf("failover prints %q", way)
 		}
 		p.undo(3, "--from earliest --command fullsync", "no way back")
@@ -301,9 +435,8 @@ func TestPartOfTheWayBack(t *testing.T) {
 		before := p.read(p.a)
 		p.outgrow()
 		p.tear()
-		p.undo(0, "--command fullsync")
-		p.apply(1, "fail over first")
-		p.failOver()
+		p.failOver(3, "--dry-run")
+		p.failOver(7, "--force")
 		p.undo(3, "--command fullsync --from "+p.moment(), "only a part of the full sync")
 		p.undo(6, p.window("set other bad"), "a full sync is unfinished in default-0, default_db1-0")
 		p.undo(0, "--command fullsync --key *:json")
@@ -320,6 +453,11 @@ func TestPartOfTheWayBack(t *testing.T) {
 		p.run(0, "zankv-repair fullsync", "was halted")
 		if out := p.run(0, "zankv-repair fullsync --resume --no-confirm"); strings.Contains(out, "was halted") {
 			p.Errorf("after --resume: %s", out)
+		}
+		// An apply that is still running mustn't write once the links are released.
+		late := command.TakesBack + "return redis.call('SET', KEYS[1], 'old')"
+		if err := p.b.Client(0).Eval(p.Context(), late, []string{"k"}).Err(); !apply.Closed(err) {
+			p.Errorf("a late script of the way back gets %v", err)
 		}
 	})
 }
