@@ -87,6 +87,11 @@ func (report *Report) advice(b *bytes.Buffer) {
 	say("\nWhen %s is back, one command saves its unsent writes, repairs both clusters and switches back:\n",
 		report.From)
 	say("     zankv-repair failback --from %s --to %s --namespace %s", to, from, all+report.switchOptions)
+	if report.takenBack {
+		say("\nThe nodes of %s hold its links until then, because it has taken back a full sync. failback asks for "+
+			"--export-only, and saves the later writes of %s, which no single step does.", report.To, report.From)
+		return
+	}
 	say("\nThese are its single steps:\n")
 	say("1. Keep its clients out, before its network is open to them. POST /synceronly?enable=true on one of its nodes does the same:")
 	say("     zankv-repair close --nodes %s --namespace %s", from, all)

@@ -52,6 +52,6 @@ func (t *torn) advice() string {
 
 func (t *torn) refusal() error {
 	return failure.New(failure.Refused, "first "+t.advice()+". Then repeat this command. --force opens "+t.link.To.ID+
-		" as it is, and its clients' writes may then block the way back",
+		" as it is, but writes of clients may then block the way back",
 		"%s stays closed, because a full sync from %s has left it inconsistent", t.link.To.ID, t.link.From.ID)
 }
