@@ -46,6 +46,9 @@ func (d *drill) cutLines(c *cluster) {
 	d.catchUp()
 	d.awaitTopics()
 	set(false)
+	// A node that was cut off closes its older connections, and a pool in memory notices that only by a failed write.
+	pass(5 * time.Second)
+	d.connect(c)
 }
 
 // swapAddresses gives the first nodes of two clusters each other's addresses for a while. The application writes on.
