@@ -14,7 +14,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/repair/apply"
 	"github.com/zankv/zankv/cli/internal/repair/contents"
 	"github.com/zankv/zankv/cli/internal/repair/plan"
-	"github.com/zankv/zankv/cluster/command"
+	rediscommand "github.com/zankv/zankv/cluster/command"
 )
 
 // takingBack tells a cluster that a plan takes back its unfinished full syncs. With any other plan it does nothing.
@@ -68,7 +68,8 @@ func (markScripts) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Pro
 	return func(ctx context.Context, all []redis.Cmder) error {
 		for _, cmd := range all {
 			if args := cmd.Args(); cmd.Name() == "eval" {
-				args[1] = command.TakesBack + strings.TrimPrefix(fmt.Sprint(args[1]), command.DeclaredKeysOnly)
+				body := strings.TrimPrefix(fmt.Sprint(args[1]), rediscommand.DeclaredKeysOnly)
+				args[1] = rediscommand.TakesBack + body
 			}
 		}
 		return next(ctx, all)
