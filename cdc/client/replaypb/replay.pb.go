@@ -80,7 +80,7 @@ type DecideRequest_Decision int32
 
 const (
 	DecideRequest_INVALID DecideRequest_Decision = 0
-	DecideRequest_HALT    DecideRequest_Decision = 1 // refuse the cluster's changes, and hold the links. REFUSED unless the sync has this progress
+	DecideRequest_HALT    DecideRequest_Decision = 1 // stop the links both ways. REFUSED unless the sync has this progress
 	DecideRequest_ACCEPT  DecideRequest_Decision = 2 // take the keys as they are
 	DecideRequest_RESUME  DecideRequest_Decision = 3 // end a HALT
 )
