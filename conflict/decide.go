@@ -307,11 +307,12 @@ func (r *decider) known() (Reason, bool) {
 
 // takeExpiry decides the expiry that comes with a mutation's content. If the mutation makes the key
 // (made), its expiry counts even if an earlier write set it, because the key's rows may be gone
-// here. An expiry below the watermark was already decided here. If it isn't stored, a later write
+// here. An expiry below the watermark was already decided here. If none is stored, a later write
 // has replaced it.
 func (r *decider) takeExpiry(made bool) {
 	m := r.m
-	if m.ExpiryVersion != m.Version && (!made || m.ExpiryVersion.Cluster != 0 && m.ExpiryVersion.Time <= r.env.Watermark) {
+	replaced := m.ExpiryVersion.Cluster != 0 && m.ExpiryVersion.Time <= r.env.Watermark && r.st.ExpireAt == 0
+	if m.ExpiryVersion != m.Version && (!made || replaced) {
 		return
 	}
 	if r.env.Compare(m.ExpiryVersion, r.st.ExpiryVersion) > 0 {

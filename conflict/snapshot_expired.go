@@ -71,7 +71,7 @@ func (t *SnapshotMerger) expiresHere(e *Element) bool {
 // clusters has forgotten. Writing them would change nothing for clients, and still count as a gap.
 func (t *SnapshotMerger) onlyTraces() bool {
 	st := t.st
-	if !st.Diverged.IsZero() || st.Exists && st.ExpireAt != t.expireAt {
+	if !st.Diverged.IsZero() || (st.Exists || st.ExpireAt != 0) && st.ExpireAt != t.expireAt {
 		return false
 	}
 	old := func(decided, stored event.Version) bool {

@@ -345,6 +345,8 @@ func (t *SnapshotMerger) writeTombstone() {
 	left := registers{t.version, t.floor, t.expiryVersion, t.expireAt}
 	w := t.Env.Watermark
 	old := left.Version.Time <= w && left.Floor.Time <= w && left.ExpiryVersion.Time <= w
+	// A sweep leaves the removed content's expiry in the tombstone, and the key's next write would inherit it.
+	old = old && (t.st.ExpireAt == 0 || t.st.ExpireAt == left.ExpireAt)
 	if !t.snapshotLacksKey() && !old && !t.onlyTraces() && left != registersOf(&t.st.Meta) {
 		t.rewriteTombstone(left)
 	}

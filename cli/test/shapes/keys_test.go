@@ -97,6 +97,9 @@ func (w *world) read(c *cluster, name string) state {
 	for _, one := range all.([]any) {
 		s.parts = append(s.parts, part{text: fmt.Sprint(one)})
 	}
+	if len(s.parts) == 0 { // a hash whose fields have all expired, and aren't removed yet
+		return state{}
+	}
 	if s.kind == "set" || s.kind == "hash" {
 		slices.SortFunc(s.parts, func(a, b part) int { return strings.Compare(a.text, b.text) })
 	}
