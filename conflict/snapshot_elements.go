@@ -200,8 +200,8 @@ func (t *SnapshotMerger) element(m *event.Mutation, e *event.Element, here *Elem
 		t.staying(here)
 		return true
 	}
-	if !here.Exists && m.Type == event.TypeHash && (here.Version == version || t.had(version) && t.passed(int64(e.Score))) {
-		return true // the field has expired here first
+	if !here.Exists && m.Type == event.TypeHash && t.lapsed(e) {
+		return true
 	}
 	theirs := t.concurrent(here.Version, version)
 	if !t.Told && t.ahead(t.st.Version, t.head.Version) && t.had(version) && t.removedHere(here, version) {

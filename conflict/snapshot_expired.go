@@ -67,6 +67,12 @@ func (t *SnapshotMerger) expiresHere(e *Element) bool {
 	return stays && t.st.Type == event.TypeHash && t.passed(int64(e.Score)) && t.Env.Compare(e.Version, t.limit()) >= 0
 }
 
+// lapsed reports whether a snapshot's field may have expired here first. It isn't needed for a late extension, which
+// brings the value again.
+func (t *SnapshotMerger) lapsed(field *event.Element) bool {
+	return field.Score != 0 && int64(field.Score) <= t.Env.Time/int64(time.Millisecond)
+}
+
 // onlyTraces reports whether the snapshot's key differs from the stored one at most in versions that one of the
 // clusters has forgotten. Writing them would change nothing for clients, and still count as a gap.
 func (t *SnapshotMerger) onlyTraces() bool {
