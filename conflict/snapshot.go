@@ -11,8 +11,9 @@ import "github.com/zankv/zankv/cdc/event"
 // itself:
 //
 //   - An ancestor is replaced by the snapshot's register, or removed if the snapshot lacks it. This
-//     holds under every policy, even if the ancestor has the later version. The exception is a
-//     key whose content the snapshot's cluster has held back (Disputed).
+//     holds under every policy, even if the ancestor has the later version. The exceptions are a
+//     key whose content the snapshot's cluster has held back (Disputed), and content that it may
+//     lack because of an expiry (Removed).
 //   - A concurrent version is decided as Decide does: the later version wins, or the key diverges.
 //     If nothing in the snapshot contradicts a concurrent version, it stays and is reported
 //     (OnlyHere).
@@ -169,7 +170,8 @@ func (t *SnapshotMerger) behind(v event.Version) bool { return t.Told && t.had(v
 // The snapshot's cluster doesn't know of the deletion, or it wouldn't have the key.
 func (t *SnapshotMerger) forgotten() bool {
 	st, head := t.st, &t.head
-	if st.Exists || head.Type == event.TypeNone || !st.Version.IsZero() || !st.Floor.IsZero() || st.ExpiryVersion.Cluster != 0 {
+	if st.Exists || head.Type == event.TypeNone || !st.Version.IsZero() || !st.Floor.IsZero() ||
+		st.ExpiryVersion.Cluster != 0 {
 		return false
 	}
 	return t.known && max(head.Version.Time, head.Floor.Time, authored(head.ExpiryVersion).Time) <= t.Env.Watermark
@@ -361,7 +363,8 @@ func (t *SnapshotMerger) finishHead() {
 		t.writeTombstone()
 	case st.Exists && dead && single(st.Type):
 		t.meetRemoval()
-	case st.Exists && st.Type == event.TypeBitmap && dead && !t.kept && !t.spared && (t.Ancestor(st.Version) || t.Env.Compare(st.Version, t.limit()) <= 0):
+	case st.Exists && st.Type == event.TypeBitmap && dead && !t.kept && !t.spared &&
+		(t.Ancestor(st.Version) || t.Env.Compare(st.Version, t.limit()) <= 0):
 		t.drop()
 		t.writeTombstone()
 	case st.Exists:

@@ -456,7 +456,8 @@ func (t *SnapshotMerger) elementTombstone(op event.Op, kind event.Type, e *event
 	if here.Version == e.Prev { // an expired field's tombstone has the field's own version
 		return
 	}
-	if !here.Exists && (t.had(e.Prev) && t.st.Diverged.IsZero() || e.Prev.Time <= t.Env.Watermark || t.Env.Compare(e.Prev, t.floor) <= 0) {
+	wasHere := t.had(e.Prev) && t.st.Diverged.IsZero()
+	if !here.Exists && (wasHere || e.Prev.Time <= t.Env.Watermark || t.Env.Compare(e.Prev, t.floor) <= 0) {
 		return
 	}
 	if own := t.concurrent(here.Version, e.Prev); !own.IsZero() {

@@ -9,8 +9,8 @@ import (
 // This file applies a snapshot's strings, lists and removals, and the registers that all keys have.
 
 // Sweeps reports whether the stored key is a collection that the snapshot lacks. Then pass all its
-// elements to Sweep before the first row, in any number of calls. If all are known to be ancestors,
-// call Drop instead.
+// elements to Sweep before the first row, in any number of calls. If Removed is true for all, and
+// for the key's version, you may call Drop instead.
 func (t *SnapshotMerger) Sweeps() bool {
 	expires := t.snapshotLacksKey() && t.Expires(&t.st.Meta)
 	return !t.stuck && !expires && t.st.Exists && !single(t.st.Type) && t.st.Type != t.head.Type
@@ -32,7 +32,7 @@ func (t *SnapshotMerger) Sweep(stored []Element) {
 	t.floor, t.version, t.expireAt, t.expiryVersion = floor, version, at, expiry
 }
 
-// Drop removes the key. All of its elements must be ancestors.
+// Drop removes the key. Removed must be true for all of its elements.
 func (t *SnapshotMerger) Drop() {
 	t.reset()
 	t.drop()

@@ -465,7 +465,8 @@ func TestTakeoverRevivesNothing(t *testing.T) {
 		take.Row(&row, nil, nil)
 		emitted := len(take.Emit)
 		take.End()
-		if emitted += len(take.Emit); (emitted > 0) != c.comes || (conflicts == 0) != (c.comes || c.silent) || st.Exists != c.comes {
+		emitted += len(take.Emit)
+		if (emitted > 0) != c.comes || (conflicts == 0) != (c.comes || c.silent) || st.Exists != c.comes {
 			t.Errorf("%s: %d changes, %d conflicts, it is there: %v", name, emitted, conflicts, st.Exists)
 		}
 	}

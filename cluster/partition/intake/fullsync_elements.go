@@ -58,7 +58,8 @@ func (c *chunkCall) stepSweep() error {
 	}
 	c.ready()
 	// A removal of the whole key wouldn't tell a third cluster which of its elements have to go.
-	if !more && !c.at.hasSub && !c.relays && !c.foreign(stored) && c.take.Removed(&conflict.Element{Version: c.st.Version}) {
+	if !more && !c.at.hasSub && !c.relays && !c.foreign(stored) &&
+		c.take.Removed(&conflict.Element{Version: c.st.Version}) {
 		c.take.Drop()
 		return c.carry()
 	}

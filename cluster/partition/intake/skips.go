@@ -80,8 +80,10 @@ func (c *rangeCall) syncedUntil(direct *knownSender, s *Slice, m *event.Mutation
 // the relay's log has the new expiry, but not the rest of the key.
 func (c *rangeCall) noteLateChange(p *replaying, m *event.Mutation) {
 	if conflict.EndedTooEarly(&p.env, &p.st, m, c.r.sinking.highestCutoff) {
-		origin := c.r.clusters.names.ID(m.Origin.Cluster)
-		c.skips = addSkip(c.skips, store.Skip{Cluster: origin, Partition: m.Origin.Partition, Time: newest(m), Synced: true})
+		// Synced stops the origin's time here, so that no snapshot claims to know the change.
+		c.skips = addSkip(c.skips, store.Skip{
+			Cluster: c.r.clusters.names.ID(m.Origin.Cluster), Partition: m.Origin.Partition, Time: newest(m), Synced: true,
+		})
 	}
 }
 

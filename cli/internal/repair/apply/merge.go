@@ -104,7 +104,7 @@ func merge(o *Outcome, p *plan.Patch, old *Content, since *Since) (changes []*Ch
 	return changes
 }
 
-// mergeExpiry returns the expiry that a key gets from a patch. yields means that a client's expiry replaces the patch's.
+// mergeExpiry returns the expiry that a key gets from a patch. yields means that a client's expiry stays.
 func mergeExpiry(p *plan.Patch, old *Content, since *Since) (at int64, yields bool) {
 	// Without the damage, the key would have kept other elements, and with them its expiry.
 	if at = old.ExpireAt; at == 0 && since.Emptied {

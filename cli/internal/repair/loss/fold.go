@@ -15,7 +15,7 @@ import (
 
 var errNoBase = errors.New("its writes change content that the survivor doesn't have; a syncer or diff brings the key")
 
-// errStream is a refusal, because a changefeed would get all entries of the stream again, and not only the missing ones.
+// errStream is a refusal, because a changefeed would get all entries of the stream again, not only the missing ones.
 var errStream = errors.New("it is a stream that the survivor has too: add its missing entries with XADD")
 
 // decisive returns the writes that decide a key's content, and whether they build on its earlier content.
