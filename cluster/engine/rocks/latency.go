@@ -1,6 +1,7 @@
 package rocks
 
 import (
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,11 +24,16 @@ const (
 	recentTicks = 5
 )
 
+// That sample alone may pass over a hundred misses among hits, or over all if they alternate. So the clock alone
+// watches one in watchEvery of the other gets. After one that took longGet, the next sampleEvery reads are timed.
+const watchEvery, longGet = 4, suspectWait * meanOf
+
 // latency measures the misses of all databases, and decides whether their disk is slow.
 type latency struct {
 	reads         atomic.Uint64
 	_             [64]byte // each read changes the counter, and reads the flags
 	suspect, slow atomic.Bool
+	timedUntil    atomic.Uint64 // a value of reads
 	mu            struct {
 		sync.Mutex
 		mean      time.Duration
@@ -45,12 +51,22 @@ type missTotal struct {
 // sample counts a read. It returns the number of reads that this one stands for, or 0 if it isn't to be timed.
 func (l *latency) sample() uint64 {
 	switch n := l.reads.Add(1); {
-	case l.suspect.Load():
+	case l.suspect.Load() || n <= l.timedUntil.Load():
 		return 1
 	case n%sampleEvery == 0:
 		return sampleEvery
 	}
 	return 0
+}
+
+// watches reports whether to call noteGet for a get that isn't timed. No pattern of reads can avoid a random choice.
+func (*latency) watches() bool { return rand.Uint32()%watchEvery == 0 }
+
+// noteGet takes the duration of such a get. A busy machine makes it long too, so it only asks for a closer look.
+func (l *latency) noteGet(took time.Duration) {
+	if took >= longGet {
+		l.timedUntil.Store(l.reads.Load() + sampleEvery)
+	}
 }
 
 // noteMiss records a miss that stands for so many. took is its caller's time, and waited that for the disk.

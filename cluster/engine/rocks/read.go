@@ -69,7 +69,13 @@ func get(e *Engine, options readOptions, dst, key []byte) ([]byte, bool, error) 
 func (e *Engine) getGated(options *C.rocksdb_readoptions_t, pack bool, dst, key []byte) ([]byte, bool, error) {
 	e.shared.reads.enter()
 	defer e.shared.reads.leave()
-	return e.appendValue(dst, e.getUpTo(options, pack, dst, key, math.MaxInt))
+	if !e.shared.latency.watches() {
+		return e.appendValue(dst, e.getUpTo(options, pack, dst, key, math.MaxInt))
+	}
+	began := time.Now() // behind the gate, whose queue says nothing about the disk
+	v := e.getUpTo(options, pack, dst, key, math.MaxInt)
+	e.shared.latency.noteGet(time.Since(began))
+	return e.appendValue(dst, v)
 }
 
 // getCached returns errMissed if the caches lack the row. It waits for other reads only to copy a large row.

@@ -97,6 +97,25 @@ func TestSlowDiskIsRecognised(t *testing.T) {
 	}
 }
 
+func TestLongGetHasTheNextReadsTimed(t *testing.T) {
+	var l latency
+	for _, c := range []struct {
+		took time.Duration
+		want int
+	}{{longGet / 2, 4}, {time.Millisecond, sampleEvery + 3}, {0, 4}} {
+		l.noteGet(c.took)
+		timed := 0
+		for range 4 * sampleEvery {
+			if l.sample() > 0 {
+				timed++
+			}
+		}
+		if timed != c.want || l.slow.Load() {
+			t.Errorf("after a get of %v: %d reads are timed, want %d; slow is %t", c.took, timed, c.want, l.slow.Load())
+		}
+	}
+}
+
 func TestMissesFitTheMemory(t *testing.T) {
 	for _, c := range []struct{ gib, descriptors, valueMiB, want int }{
 		{1, 8192, 32, 8}, {4, 8192, 32, 32}, {64, 8192, 32, 128},
