@@ -9,7 +9,8 @@ import (
 // Cacher is an Engine whose reads wait for a disk unless its caches have the rows.
 type Cacher interface {
 	// Slow reports whether recent misses have waited so long that it pays to do other work meanwhile.
-	// It is false for files in the system's page cache.
+	// It is false for files in the system's page cache, and after a pause without misses. Only reads make it true,
+	// so long work must ask again while it reads.
 	Slow() bool
 	// Cached reads the engine's current state without waiting for the disk. Where it would have to, Get
 	// and an iterator's Err return a *Miss.

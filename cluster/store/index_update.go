@@ -9,6 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/engine"
+	"github.com/zankv/zankv/cluster/engine/preload"
 )
 
 // indexUpdate keeps the entries of secondary indexes in step with a batch. While the batch grows, it
@@ -89,14 +90,19 @@ func (a *Apply) updateIndexes() error {
 	}
 	changes := slices.DeleteFunc(u.changes, func(c rowChange) bool { return c.index.dropped })
 	slices.SortFunc(changes, func(c, d rowChange) int { return cmp.Or(compare(c, d), c.key-d.key) })
-	defer a.s.Preload(func(rows *Snapshot) {
+	touchOld := func(rows *Snapshot) {
 		for _, c := range changes {
 			if c.replaces {
 				u.old, _, _ = rows.reader.Get(u.old[:0], rep[c.key:c.keyEnd])
 			}
 		}
-	}).Release()
+	}
+	var old *preload.Job
+	defer func() { old.Release() }()
 	for len(changes) > 0 {
+		if old == nil { // the reads so far may have shown a slow disk
+			old = a.s.Preload(touchOld)
+		}
 		n := 1
 		for n < len(changes) && compare(changes[0], changes[n]) == 0 {
 			n++

@@ -90,9 +90,9 @@ func (s *Store) OldestMark() (m ChainMark, ok bool, err error) {
 }
 
 // TouchRetained reads the consumers and the oldest marks, by which the log is truncated, and returns a miss or nil.
-// Outside of Try it does nothing.
+// It does nothing outside of Try, or on a fast disk.
 func (s *Store) TouchRetained() error {
-	if s.trial == nil {
+	if !s.trying() {
 		return nil
 	}
 	left := 256

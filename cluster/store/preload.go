@@ -12,15 +12,15 @@ import (
 // the engine is closed.
 func (s *Store) SlowDisk() bool { return s.engine.Slow() }
 
-// NewJob returns a job for a Fetcher, and on a slow disk for Try and Cached.
+// NewJob returns a job for Try or a Fetcher, and on a slow disk for Cached.
 func (s *Store) NewJob(priority preload.Priority) *preload.Job { return s.engine.NewJob(priority) }
 
 // StopJobs ends all preloading, before the store is abandoned.
 func (s *Store) StopJobs() { s.engine.Stop() }
 
 // Try calls work. Meanwhile the methods that only the goroutine that applies may call, and the snapshots of Live,
-// read through a job: they return its misses as errors, and may be called again later. If the job is spent, they
-// read in place. Only that goroutine may call Try, and work must not use an Apply.
+// read through a job: they return its misses as errors, and may be called again later. They read in place if the job
+// is spent, and while the disk isn't slow. Only that goroutine may call Try, and work must not use an Apply.
 func (s *Store) Try(job *preload.Job, work func() error) error {
 	if !job.Spent() {
 		s.trial = job
@@ -28,6 +28,10 @@ func (s *Store) Try(job *preload.Job, work func() error) error {
 	}
 	return work()
 }
+
+// trying reports whether a read goes through the job of Try. Each read asks, because the work's own first reads may be
+// those by which the engine notices a slow disk.
+func (s *Store) trying() bool { return s.trial != nil && s.SlowDisk() }
 
 // Miss returns the first miss within the current call of Try, or nil.
 func (s *Store) Miss() error {
@@ -41,14 +45,14 @@ func (s *Store) Miss() error {
 type trialReader struct{ s *Store }
 
 func (r trialReader) Get(dst, key []byte) ([]byte, bool, error) {
-	if r.s.trial != nil {
+	if r.s.trying() {
 		return r.s.trial.Get(dst, key)
 	}
 	return r.s.engine.Get(dst, key)
 }
 
 func (r trialReader) NewIterator(lower, upper []byte) (engine.Iterator, error) {
-	if r.s.trial != nil {
+	if r.s.trying() {
 		return r.s.trial.NewIterator(lower, upper)
 	}
 	return r.s.engine.NewIterator(lower, upper)
@@ -56,7 +60,7 @@ func (r trialReader) NewIterator(lower, upper []byte) (engine.Iterator, error) {
 
 // trialSweep is trialReader for long walks, over the store's engine or a copy's. The caller closes it.
 func (s *Store) trialSweep(e engine.Engine) engine.Snapshot {
-	if s.trial != nil {
+	if s.trying() {
 		return overlaid{Reader: s.trial.Sweep(e)}
 	}
 	return sweep(e)

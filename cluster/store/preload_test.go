@@ -19,9 +19,6 @@ func diskEngine(t *testing.T, disk *mem.Disk) *mem.Engine {
 
 // tryOnce runs a step from the caches if the disk is slow, and loads its misses.
 func tryOnce(s *Store, step func() error) error {
-	if !s.SlowDisk() {
-		return step()
-	}
 	job := s.NewJob(preload.Background)
 	defer job.Release()
 	defer job.Load()
@@ -32,7 +29,7 @@ func tryOnce(s *Store, step func() error) error {
 func TestApplyLoadsRowsTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const keys, read = 500, time.Millisecond
-		disk := &mem.Disk{Read: read, Load: read}
+		disk := &mem.Disk{Read: read, Load: read, Unnoticed: 5}
 		x := newIndexed(t, diskEngine(t, disk), "i PREFIX 1 h SCHEMA n NUMERIC")
 		cold := func(what string, changes func()) {
 			disk.Forget()
@@ -59,6 +56,7 @@ func TestApplyLoadsRowsTogether(t *testing.T) {
 		}))
 		_, page, _, err := x.s.PickExpired(Pick{Keys: keys, Until: x.wall, Busy: func([]byte) bool { return false }})
 		must(t, err)
+		disk.Unnoticed = 0 // a page asks only at its start
 		cold("a page of expired keys", func() { x.ev.Own = append(x.ev.Own, page) })
 	})
 }

@@ -35,11 +35,15 @@ func (a *Apply) project(pos event.Position, ev *event.Event) error {
 	if err := a.name(ev.Clusters); err != nil {
 		return err
 	}
-	defer a.preloadValues(ev).Release()
+	var values *preload.Job
+	defer func() { values.Release() }()
 	a.s.bulk.passTime(ev.Time)
 	for i := range ev.Mutations {
 		m := &ev.Mutations[i]
 		if !a.LogOnly {
+			if m.Before.Stored && values == nil { // the reads so far may have shown a slow disk
+				values = a.preloadValues(ev.Mutations[i:])
+			}
 			before := a.batch.Len()
 			if err := a.mutation(pos, i, m); err != nil {
 				return err
@@ -204,11 +208,11 @@ func (a *Apply) storedValue(m *event.Mutation) ([]byte, error) {
 	return meta.Value, nil
 }
 
-// preloadValues loads the rows for an event's calls of storedValue. The caller releases the job.
-func (a *Apply) preloadValues(ev *event.Event) *preload.Job {
+// preloadValues loads the rows for some mutations' calls of storedValue. The caller releases the job.
+func (a *Apply) preloadValues(mutations []event.Mutation) *preload.Job {
 	return a.s.Preload(func(rows *Snapshot) {
-		for i := range ev.Mutations {
-			if m := &ev.Mutations[i]; m.Before.Stored {
+		for i := range mutations {
+			if m := &mutations[i]; m.Before.Stored {
 				rows.TouchMeta(m.Key)
 			}
 		}

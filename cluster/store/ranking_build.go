@@ -81,7 +81,7 @@ func (s *Store) RankForSamples(key []byte, m *event.Meta) error {
 	r, name := &s.rankings, string(appendElementsKey(nil, famElement, key, m.Generation))
 	other := r.building
 	if build := s.beginRanking(name, ForSamples, m.Count, s.measureRankings()); build != nil {
-		if s.trial != nil {
+		if s.trying() {
 			rows := s.trial.Sweep(s.engine.Engine)
 			_ = walk(rows, []byte(name), prefixEnd(nil, []byte(name)), false, math.MaxInt64, nil)
 		}

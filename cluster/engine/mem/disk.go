@@ -20,12 +20,15 @@ type Disk struct {
 	// Chance is the probability that the cache has dropped a row since its last use. Seed makes the draws.
 	Chance float64
 	Seed   uint64
+	// Unnoticed is the number of reads after Forget that it takes until the engine reports a slow disk.
+	Unnoticed int
 
 	mu struct {
 		sync.Mutex
 		cached map[string]bool
 		random *rand.Rand
 		reads  int
+		slowAt int // a value of reads
 	}
 }
 
@@ -34,6 +37,13 @@ func (d *Disk) Forget() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	clear(d.mu.cached)
+	d.mu.slowAt = d.mu.reads + d.Unnoticed
+}
+
+func (d *Disk) noticed() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.mu.reads >= d.mu.slowAt
 }
 
 // Reads counts the reads from the disk.
@@ -97,8 +107,8 @@ func (d *Disk) load(root *node, m *engine.Miss, delay time.Duration) {
 
 var _ engine.Cacher = (*Engine)(nil)
 
-// Slow implements engine.Cacher. It is true with Options.Disk.
-func (e *Engine) Slow() bool { return e.options.Disk != nil }
+// Slow implements engine.Cacher. It is true with Options.Disk, except for its Unnoticed reads.
+func (e *Engine) Slow() bool { return e.options.Disk != nil && e.options.Disk.noticed() }
 
 // Load implements engine.Cacher. It returns the row as of its beginning.
 func (e *Engine) Load(m *engine.Miss) ([]byte, bool, error) {
