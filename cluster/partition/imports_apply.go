@@ -65,7 +65,9 @@ func (m Import) applyStep(ctx context.Context, s, before *importStep) error {
 	if m.r.group.Space() != multiraft.SpaceEnough {
 		return fmt.Errorf("%w: %s", ErrUnknownOutcome, m.r.spaceText()) // the importer tries again
 	}
-	defer m.preload(&s.in).Release()
+	rows := m.preload(&s.in)
+	defer rows.Release()
+	s.loaded = rows != nil
 	loads := s.in.loadsKeys()
 	if loads && before != nil {
 		err := m.run(ctx, writeTask, func(_ store.ImportMark, req *command.Request) error {
@@ -103,6 +105,7 @@ func (m Import) evaluateStep(s *importStep, req *command.Request, loads bool) (e
 	eval := m.r.evaluator
 	eval.scripts.begin(&lane{}, req)
 	e := importEvent{eval: eval, b: eval.openBatch(), limits: cmp.Or(m.r.opts.Limits, &command.DefaultLimits)}
+	e.loaded = s.loaded
 	if req.Spec == writeTask {
 		e.free = m.r.lead.keyFree
 	}
@@ -145,6 +148,7 @@ type importEvent struct {
 	b      *batch
 	limits *command.Limits
 	reply  command.Reply
+	loaded bool // the batch's rows were preloaded
 	// free reports whether a key may be written. It is nil if nothing is in flight.
 	free func(key []byte) bool
 	// resume is where the current unit begins, and after it has run, where it continues.
@@ -157,7 +161,8 @@ func (e *importEvent) fill(in *ImportBatch) (ImportResult, error) {
 	for i := range in.Units {
 		u, before, size := &in.Units[i], len(e.b.ev.Mutations), e.b.Bytes
 		alone := u.needsEvent()
-		if i > 0 && (alone || e.b.Bytes >= importBytes) {
+		// If the disk has turned out slow, the importer sends the rest again, and that is preloaded.
+		if i > 0 && (alone || e.b.Bytes >= importBytes || !e.loaded && e.eval.applier.SlowDisk()) {
 			break
 		}
 		if err := e.runUnit(u); err != nil {

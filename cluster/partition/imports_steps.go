@@ -22,7 +22,8 @@ const importSteps = 3
 //   - Both have the same term and generation. So this step takes effect only if that one does.
 //   - It leaves the keys in flight to a later step.
 type importStep struct {
-	in ImportBatch
+	in     ImportBatch
+	loaded bool // its rows were preloaded
 	// planned gets the result that the step will have if its event takes effect.
 	planned chan ImportResult
 	// out and err are valid once done is closed.

@@ -23,8 +23,16 @@ func (a *applier) Preload(commands []command.Queued) {
 
 // preloadRead loads the rows of a read that looks up several keys or elements. The caller releases the job.
 func (a *applier) preloadRead(req *command.Request) *preload.Job {
+	if !a.SlowDisk() {
+		return nil
+	}
+	return a.rehearseRead(req, a.preload)
+}
+
+// rehearseRead is preloadRead with the function that runs the rehearsal.
+func (a *applier) rehearseRead(req *command.Request, load func(func(*store.Snapshot)) *preload.Job) *preload.Job {
 	const fewArgs = 4 // a name, a key, and two elements
-	if !a.SlowDisk() || req.Spec.Scope != command.ScopeKeys {
+	if req.Spec.Scope != command.ScopeKeys {
 		return nil
 	}
 	several := severalKeys(req.Spec, len(req.Args)) || req.Spec.Flags&command.MovableKeys != 0
@@ -36,7 +44,31 @@ func (a *applier) preloadRead(req *command.Request) *preload.Job {
 	if !several {
 		r.walked = 0 // a single walk overlaps with nothing
 	}
-	return a.preload(func(rows *store.Snapshot) { r.run(rows, []command.Queued{{Spec: req.Spec, Args: req.Args}}) })
+	return load(func(rows *store.Snapshot) { r.run(rows, []command.Queued{{Spec: req.Spec, Args: req.Args}}) })
+}
+
+// latePreload preloads a long read whose own first lookups show that the disk is slow.
+type latePreload struct {
+	req *command.Request // nil if there is nothing to do
+	job *preload.Job
+}
+
+// beforeLookup is called with the state lock, which the read keeps while it waits for the disk.
+func (p *latePreload) beforeLookup(v *stateView) {
+	if p.req != nil {
+		p.maybeLoad(v)
+	}
+}
+
+func (p *latePreload) maybeLoad(v *stateView) {
+	if v.store.SlowDisk() {
+		*p = latePreload{job: v.applier.rehearseRead(p.req, v.store.Preload)}
+	}
+}
+
+func (p *latePreload) end() {
+	p.job.Release()
+	*p = latePreload{}
 }
 
 // preload is store.Store.Preload for a caller that doesn't hold the state lock.

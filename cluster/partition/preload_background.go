@@ -11,16 +11,11 @@ type trial struct {
 	of  *store.Store
 }
 
-// begin reports whether work should be tried, and provides the job for that.
-func (t *trial) begin(s *store.Store, priority preload.Priority) bool {
-	slow := s.SlowDisk()
-	if t.job != nil && t.of != s {
-		*t = trial{} // a replaced store has released its jobs
-	}
-	if t.job == nil && slow {
+// begin provides a job for a store. Work is tried on any disk, because that may turn out slow only during the work.
+func (t *trial) begin(s *store.Store, priority preload.Priority) {
+	if t.of != s { // a replaced store has released its jobs
 		*t = trial{s.NewJob(priority), s}
 	}
-	return slow
 }
 
 // backgroundReads keeps one kind of recurring work of the replica's goroutine from waiting for the disk.
@@ -36,20 +31,17 @@ func (b *backgroundReads) loaded() bool { return b.waits && !b.loading }
 // try runs a step, which must change nothing if it returns a miss. done is false then, and until the missed rows
 // are loaded. The goroutine gets a new round when they are.
 func (b *backgroundReads) try(a *applier, step func() error) (done bool, err error) {
-	switch {
-	case b.loading:
+	if b.loading {
 		return false, nil
-	case b.begin(a.store, preload.Background):
-		err = a.store.Try(b.job, step)
-	default:
-		err = step()
 	}
+	b.begin(a.store, preload.Background)
+	err = a.store.Try(b.job, step)
 	if b.waits = preload.IsMiss(err); !b.waits {
 		b.job.Release()
 	} else {
 		err = nil
 	}
-	if job := b.job; job != nil && job.Miss() != nil {
+	if job := b.job; job.Miss() != nil {
 		b.loading = true
 		a.tasks.Go(func() {
 			job.Load()

@@ -24,6 +24,8 @@ const (
 	mostWasted = 50 * time.Millisecond
 	// smallCollection is the size up to which the keys of a function are preloaded with their elements.
 	smallCollection = 128
+	// A request that can't start over watches for a disk that turns slow only if it has more than manyArgs.
+	manyArgs = 64
 )
 
 // laneReads is the state of a lane that has missed.
@@ -33,7 +35,7 @@ type laneReads struct {
 	// rehearsed is the index of the first request that the job has no rows for.
 	rehearsed int
 	// These belong to the request that has missed. It must make the same random choices again.
-	seed   uint64
+	random rand.PCG
 	misses int
 	wasted time.Duration
 }
@@ -71,12 +73,14 @@ func (m *missLoader) evaluate(l *lane, req *command.Request, b *batch) (c *comma
 	if r == nil {
 		r = m.spare
 	}
+	r.begin(s, preload.Foreground)
 	// What was read ahead is valid only at this moment.
-	if r.begin(s, preload.Foreground) && r.wasted < mostWasted && l.ahead == nil {
+	if r.wasted < mostWasted && l.ahead == nil {
 		if c, err = m.try(r, l, req, b); preload.IsMiss(err) {
 			if r == m.spare {
 				l.reads, m.spare = r, new(laneReads)
 			}
+			m.evaluator.random.Seed(rand.Uint64(), rand.Uint64()) // the request keeps its numbers to itself
 			m.load(l)
 			return c, err
 		}
@@ -84,30 +88,36 @@ func (m *missLoader) evaluate(l *lane, req *command.Request, b *batch) (c *comma
 	} else {
 		c, err = m.evaluator.evaluate(l, req, b)
 	}
-	if r.seed, r.misses, r.wasted = 0, 0, 0; l.next >= r.rehearsed || c.Block.Wanted {
+	if r.misses, r.wasted = 0, 0; l.next >= r.rehearsed || c.Block.Wanted {
 		l.reads.release()
 	}
 	return c, err
 }
 
 func (m *missLoader) try(r *laneReads, l *lane, req *command.Request, b *batch) (c *command.Context, err error) {
-	eval := m.evaluator
+	eval, slow := m.evaluator, r.of.SlowDisk()
+	if r.misses == 0 {
+		r.random = eval.random
+	} else {
+		eval.random = r.random
+	}
 	if !repeatable(req) {
-		if err := r.of.Try(r.job, func() error { return touchKeys(r.of, req) }); err != nil {
-			return &eval.ctx, err
+		if slow || len(req.Args)+len(req.Queue) > manyArgs {
+			if err := r.of.Try(r.job, func() error { return touchKeys(r.of, req) }); err != nil {
+				return &eval.ctx, err
+			}
 		}
 		return eval.evaluate(l, req, b)
 	}
-	if r.seed == 0 {
-		r.seed = rand.Uint64()
+	var began time.Time
+	if slow { // cached commands don't pay for the clock
+		began = time.Now()
 	}
-	eval.random.Seed(r.seed, r.seed)
-	began := time.Now()
 	err = r.of.Try(r.job, func() (err error) {
 		c, err = eval.evaluate(l, req, b)
 		return err
 	})
-	if err != nil {
+	if err != nil && slow {
 		r.wasted += time.Since(began)
 	}
 	return c, err
@@ -127,7 +137,7 @@ func repeatable(req *command.Request) bool {
 func touchKeys(s *store.Store, req *command.Request) error {
 	rows := s.Live(nil)
 	eachKey(req, func(key []byte) bool {
-		if m, ok := rows.TouchMeta(key); ok && m.Count <= smallCollection {
+		if m, ok := rows.TouchMeta(key); ok && m.Count <= smallCollection && s.SlowDisk() {
 			rows.TouchElements(key, &m, store.Range{})
 		}
 		return true

@@ -45,7 +45,8 @@ func (c *cluster) onGoroutine(holds func(r *Replica) bool) {
 }
 
 // unhindered runs work with empty caches. That must take less than so many reads' time. The leader's goroutine
-// may wait only for a few of the partition's own rows, and all loaded rows must be released.
+// may wait only for the disk's unnoticed reads and a few of the partition's own rows, and all loaded rows must be
+// released.
 func (c *cluster) unhindered(what string, reads time.Duration, work func()) {
 	c.t.Helper()
 	const ownRows = 6
@@ -68,7 +69,7 @@ func (c *cluster) unhindered(what string, reads time.Duration, work func()) {
 		defer close(stop)
 		testkit.Within(c.t, reads*diskRead, what, work)
 	}()
-	if sum := <-held; sum > ownRows*diskRead {
+	if sum := <-held; sum > time.Duration(ownRows+c.disk.Unnoticed)*diskRead {
 		c.t.Errorf("%s: the leader's goroutine has waited for %v", what, sum)
 	}
 	c.released()

@@ -69,7 +69,8 @@ func (r *Replica) Read(req *command.Request) bool {
 // readApplied is Read for a request that may be answered from applied state.
 func (r *Replica) readApplied(req *command.Request) bool {
 	r.demand.note()
-	defer r.preloadRead(req).Release()
+	rows := r.preloadRead(req)
+	defer rows.Release()
 	if len(req.Args) > keysForHelper && r.uncached.Load() && !r.SlowDisk() && severalKeys(req.Spec, len(req.Args)) {
 		defer r.helpRead(req)()
 	}
@@ -77,14 +78,17 @@ func (r *Replica) readApplied(req *command.Request) bool {
 	defer r.state.RUnlock()
 	// Go inlines a function's defers only while defers times returns is at most 15. Beyond that,
 	// each GET pays for calls into the runtime. So the other returns are in readLocked.
-	return r.store != nil && r.readLocked(req)
+	return r.store != nil && r.readLocked(req, rows != nil)
 }
 
 // readLocked evaluates a read on the open store. The caller holds the state lock shared.
-func (r *Replica) readLocked(req *command.Request) bool {
+func (r *Replica) readLocked(req *command.Request, preloaded bool) bool {
 	rd := readers.Get().(*reader)
 	defer readers.Put(rd)
 	rd.view.applier, rd.view.store = &r.applier, r.store
+	if !preloaded && len(req.Args) > manyArgs {
+		rd.view.late.req = req
+	}
 	c := &rd.ctx
 	c.Spec, c.Args, c.Reply, c.View, c.Tx = req.Spec, req.Args, &req.Reply, &rd.view, nil
 	if req.Spec.Flags&command.OnIndex != 0 {
@@ -116,6 +120,7 @@ func (r *Replica) readLocked(req *command.Request) bool {
 		req.Reply.Rewind(n)
 		err = rd.run(true)
 	}
+	rd.view.late.end()
 	var found lookups
 	found.take(c)
 	r.figures.countLookups(found)

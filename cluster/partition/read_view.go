@@ -20,6 +20,7 @@ type stateView struct {
 	moment  uint64
 	current bool
 	buf     []byte
+	late    latePreload
 }
 
 // errTorn is returned by a stateView without a snapshot if it may have read rows of different
@@ -28,6 +29,7 @@ var errTorn = errors.New("partition: the key changed while it was read")
 
 // Meta implements command.View.
 func (v *stateView) Meta(key []byte) (m event.Meta, ok bool, err error) {
+	v.late.beforeLookup(v)
 	if v.snap == nil || v.current {
 		m, v.buf, ok, err = v.store.LoadMeta(v.buf[:0], key)
 		if v.snap == nil || v.store.Unchanged(v.moment) {
@@ -67,6 +69,7 @@ func (v *stateView) Len() int64 { return v.store.State().Keys }
 // have been cleaned up after the key was removed or replaced. But if the key still has m's
 // generation afterwards, it had that generation during the read, so the element was absent.
 func (v *stateView) Element(key []byte, m *event.Meta, sub []byte) (e command.Element, ok bool, err error) {
+	v.late.beforeLookup(v)
 	if v.snap != nil {
 		e, v.buf, ok, err = v.snap.Element(v.buf[:0], key, m, sub)
 		return e, ok, err

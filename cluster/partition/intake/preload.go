@@ -28,14 +28,19 @@ const loadedTurn, shortestTurn, shorterTurn = 512, 8, 8
 // would be idle for that time, and a standby slower than its primary.
 type turnLoader struct {
 	core    Tasks
-	changes []change
-	size    int // of a turn
+	rng     *Range
+	changes []change // nil until the disk is slow
+	size    int      // of a turn
 
 	loading sync.WaitGroup
 	// job has the rows of changes[from:to].
 	job      *preload.Job
 	from, to int
 }
+
+// needsLoad reports whether a turn should end early, because it began without loaded rows and the disk has turned out
+// slow since. The next turn gets its rows loaded.
+func (c *rangeCall) needsLoad() bool { return !c.loaded && c.r.core.SlowDisk() }
 
 // change is a mutation of a range. The current turn may be translating the clusters of its versions.
 type change struct {
@@ -45,12 +50,12 @@ type change struct {
 }
 
 func newTurnLoader(core Tasks, rng *Range) *turnLoader {
-	l := &turnLoader{core: core, size: loadedTurn}
-	if !core.SlowDisk() {
-		return l
-	}
-	for i := range rng.Slices {
-		s := &rng.Slices[i]
+	return &turnLoader{core: core, rng: rng, size: loadedTurn}
+}
+
+func (l *turnLoader) listChanges() {
+	for i := range l.rng.Slices {
+		s := &l.rng.Slices[i]
 		for j := range s.Event.Mutations {
 			m := &s.Event.Mutations[j]
 			l.changes = append(l.changes, change{
@@ -59,11 +64,13 @@ func newTurnLoader(core Tasks, rng *Range) *turnLoader {
 			})
 		}
 	}
-	return l
 }
 
 // next returns the length and the rows of the turn that begins at a position. The caller releases the job.
 func (l *turnLoader) next(reached store.MutationPosition) (mutations int, rows *preload.Job) {
+	if l.changes == nil && l.core.SlowDisk() {
+		l.listChanges()
+	}
 	from := sort.Search(len(l.changes), func(i int) bool { return l.changes[i].at.Compare(reached) >= 0 })
 	if from == len(l.changes) {
 		return rangeMutations, nil

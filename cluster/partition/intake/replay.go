@@ -37,6 +37,7 @@ func (r *Receiver) Replay(ctx context.Context, rng *Range) (Replayed, error) {
 		t.Keys = c.eachKey
 		var rows *preload.Job
 		c.turn, rows = turns.next(all.Sender.Reached)
+		c.loaded = rows != nil
 		if err := r.runLoaded(ctx, t, rows); err != nil {
 			return all, r.senderError(rng.Sender, err)
 		}
@@ -55,6 +56,7 @@ type rangeCall struct {
 	rowKey  string
 	highest int64 // highest version in the range
 	turn    int   // mutations that one turn decides
+	loaded  bool  // the turn's rows were preloaded
 	// term is the term in which the versions got this partition's cluster numbers; nil if they
 	// haven't.
 	term *term

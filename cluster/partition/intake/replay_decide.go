@@ -44,7 +44,7 @@ func (c *rangeCall) decide(p *replaying, at *store.Sender, start savepoint) (end
 			step := p.savepoint(before, decided)
 			// A turn ends between two groups, so that no reader sees half a transaction.
 			if last < 0 || s.Event.Mutations[last].Group != m.Group {
-				if groups = step; decided >= c.turn {
+				if groups = step; decided >= c.turn || decided > 0 && c.needsLoad() {
 					return groups, false, nil
 				}
 			}
