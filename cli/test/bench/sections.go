@@ -123,6 +123,7 @@ func allSections(o *Options) []Section {
 		retentionSection(o),
 		scrubSection(o),
 		manySection(o),
+		manyKeysSection(o),
 		scriptsSection(o, redis, one),
 		publishSection(o, redis, one),
 		typesSection(o, redis, one),

@@ -32,7 +32,9 @@ type Data struct {
 type Load struct {
 	Data
 	// Write chooses SET instead of GET.
-	Write             bool
+	Write bool
+	// Absent makes GET ask for keys that don't exist, and that lie between those of the data.
+	Absent            bool
 	Clients, Pipeline int
 	Duration          time.Duration
 }
@@ -72,7 +74,7 @@ func (d Data) Fill(ctx context.Context, addr string) error {
 	})
 }
 
-// Run sends the load. Any reply but OK, or a value of the data's size, is an error.
+// Run sends the load. Any reply but OK, a value of the data's size, or with Absent a null, is an error.
 func (l Load) Run(ctx context.Context, addr string) (Result, error) { return l.run(ctx, addr, nil) }
 
 // Connect returns a function like Run, whose calls all use the same connections. They stay open
@@ -92,12 +94,17 @@ func (l Load) run(ctx context.Context, addr string, open []*client) (Result, err
 	if !l.Write {
 		command, want, body = "*2\r\n$3\r\nGET\r\n", fmt.Sprintf("$%d\r\n", l.ValueBytes), l.ValueBytes+len("\r\n")
 	}
+	if l.Absent {
+		want, body = "$-1\r\n", 0
+	}
 	m := Mix{Clients: l.Clients, Pipeline: l.Pipeline, Duration: l.Duration, open: open}
 	return m.repeat(ctx, addr, func(c *client) error {
 		for range l.Pipeline {
 			c.begin(command)
 			if c.addKey(rand.IntN(l.Keys)); l.Write {
 				c.addBulk(value(l.ValueBytes))
+			} else if l.Absent {
+				c.out[len(c.out)-len("0\r\n")] = 'x' // in place of the last digit
 			}
 		}
 		return c.expect(want, body)
