@@ -19,6 +19,24 @@ func Literal(pattern []byte) (name []byte, ok bool) {
 	return name, true
 }
 
+// Prefix returns the literal prefix of a pattern: all names that match begin with it. It includes escaped
+// bytes, and classes of one byte such as [*], which is how Python's libraries escape.
+func Prefix(pattern []byte) (prefix []byte) {
+	for p := pattern; len(p) > 0; {
+		switch {
+		case p[0] == '\\' && len(p) > 1:
+			prefix, p = append(prefix, p[1]), p[2:]
+		case p[0] == '[' && len(p) > 2 && p[2] == ']' && p[1] != '^' && p[1] != '\\' && p[1] != ']':
+			prefix, p = append(prefix, p[1]), p[3:]
+		case p[0] == '*' || p[0] == '?' || p[0] == '[':
+			return prefix
+		default:
+			prefix, p = append(prefix, p[0]), p[1:]
+		}
+	}
+	return prefix
+}
+
 // Match reports whether s matches a glob-style pattern, by the rules of Redis (util.c,
 // stringmatchlen). * matches any bytes and ? any one byte. [abc] and [a-z] match one byte of a
 // class, and [^abc] one byte outside it. \ makes the next byte literal. All other bytes match

@@ -1,6 +1,7 @@
 package glob_test
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/zankv/zankv/cdc/event/glob"
@@ -23,11 +24,26 @@ func FuzzMatch(f *testing.F) {
 		if got := glob.Match(pattern, s); got != want {
 			t.Errorf("Match(%q, %q) = %v", pattern, s, got)
 		}
+		if prefix := glob.Prefix(pattern); want && !bytes.HasPrefix(s, prefix) {
+			t.Errorf("Prefix(%q) = %q, but %q matches", pattern, prefix, s)
+		}
 		name, ok := glob.Literal(pattern)
 		if ok && (want != (string(name) == string(s)) || !glob.Match(pattern, name)) {
 			t.Errorf("Literal(%q) = %q", pattern, name)
 		}
 	})
+}
+
+func TestPrefix(t *testing.T) {
+	for pattern, want := range map[string]string{
+		"": "", "*a": "", "ab": "ab", "ab*c": "ab", "a?b": "a", "\x00\xff*": "\x00\xff",
+		`a\*b*`: "a*b", `a\`: `a\`, "a[*][[]b*": "a*[b", "a[-]b": "a-b",
+		"a[bc]d": "a", "a[^]b": "a", `a[\]]`: "a", "a[]]": "a", "a[b": "a",
+	} {
+		if got := glob.Prefix([]byte(pattern)); string(got) != want {
+			t.Errorf("Prefix(%q) = %q, want %q", pattern, got, want)
+		}
+	}
 }
 
 // matches tries every length for every star. For a single element it calls Match with one byte.
