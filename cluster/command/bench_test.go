@@ -14,10 +14,10 @@ type still struct {
 	m            event.Meta
 }
 
-func (s *still) Meta([]byte) (event.Meta, bool, error)                   { return s.m, s.m.Type != 0, nil }
-func (s *still) Keys([]byte, func(key []byte, m *event.Meta) bool) error { return nil }
-func (s *still) Len() int64                                              { return 0 }
-func (s *still) Emit(*event.Mutation)                                    {}
+func (s *still) Meta([]byte) (event.Meta, bool, error)                          { return s.m, s.m.Type != 0, nil }
+func (s *still) Keys(command.Range, func(key []byte, m *event.Meta) bool) error { return nil }
+func (s *still) Len() int64                                                     { return 0 }
+func (s *still) Emit(*event.Mutation)                                           {}
 
 // prepare returns a function that resolves and runs a command line, reusing one Context.
 func prepare(line string, value string) func() {

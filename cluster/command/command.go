@@ -78,12 +78,10 @@ import "github.com/zankv/zankv/cdc/event"
 type View interface {
 	// Meta reads a key's meta row. The returned Value is borrowed until the next call on the view.
 	Meta(key []byte) (m event.Meta, ok bool, err error)
-	// Keys visits the keys ≥ from in byte order, with their meta rows, until visit returns false.
-	// Key and row are borrowed for the call of visit.
-	Keys(from []byte, visit func(key []byte, m *event.Meta) bool) error
-	// KeysReverse visits the keys below before in descending byte order. An empty before means all
-	// keys. Otherwise it is like Keys.
-	KeysReverse(before []byte, visit func(key []byte, m *event.Meta) bool) error
+	// Keys visits a range of keys in byte order, with their meta rows, until visit returns false.
+	// Key and row are borrowed for the call of visit. in.Skip must be 0. A caller that knows where it
+	// will stop sets in.To, or the walk passes over all deleted rows up to the next key.
+	Keys(in Range, visit func(key []byte, m *event.Meta) bool) error
 	// Len returns the number of keys, including expired ones that aren't removed yet.
 	Len() int64
 

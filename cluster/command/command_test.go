@@ -240,7 +240,7 @@ func TestScanTakesEachKeyOnce(t *testing.T) {
 	taken := map[string]int{}
 	var from []byte
 	for q := (command.Scan{Count: 7}); ; {
-		next, err := command.ScanPage(e.Store, 1000, &q, from, func(key []byte) { taken[string(key)]++ })
+		next, _, err := command.ScanPage(e.Store, 1000, &q, from, func(key []byte) { taken[string(key)]++ })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -269,7 +269,8 @@ func TestScanRun(t *testing.T) {
 	}
 	for _, c := range []struct{ line, reply string }{
 		{`scan "" count 2`, "*2\r\n$1\r\nc\r\n*2\r\n$1\r\na\r\n$1\r\nb\r\n"},
-		{`scan c count 2`, "*2\r\n$-1\r\n*1\r\n$1\r\nc\r\n"},
+		{`scan c count 2`, "*2\r\n:1\r\n*1\r\n$1\r\nc\r\n"},
+		{`scan "" match b*x`, "*2\r\n:1\r\n*0\r\n"},
 		{`scan d count 0`, "-ERR syntax error\r\n"},
 	} {
 		ctx := command.Context{Spec: command.Lookup([]byte("scan")), Args: words(c.line), Now: 1000, View: e.Store, Reply: &command.Reply{}}
@@ -355,9 +356,9 @@ type counting struct {
 	seeks int
 }
 
-func (v *counting) Keys(from []byte, visit func([]byte, *event.Meta) bool) error {
+func (v *counting) Keys(in command.Range, visit func([]byte, *event.Meta) bool) error {
 	v.seeks++
-	return v.View.Keys(from, visit)
+	return v.View.Keys(in, visit)
 }
 
 func TestTTLRounds(t *testing.T) {

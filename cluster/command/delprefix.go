@@ -1,7 +1,6 @@
 package command
 
 import (
-	"bytes"
 	"encoding/binary"
 )
 
@@ -26,18 +25,6 @@ func PrefixRange(prefix []byte, limits *Limits) (start, end []byte, problem stri
 		return nil, nil, ErrKeySize
 	}
 	return prefix, prefixEnd(prefix), ""
-}
-
-// prefixEnd returns the least string above all that begin with a prefix, or nil if there is none.
-func prefixEnd(prefix []byte) []byte {
-	for n := len(prefix); n > 0; n-- {
-		if prefix[n-1] != 0xff {
-			end := bytes.Clone(prefix[:n])
-			end[n-1]++
-			return end
-		}
-	}
-	return nil
 }
 
 // runDelPrefix removes a page of keys. More has the number removed so far in 8 bytes, and the next key.

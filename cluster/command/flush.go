@@ -58,7 +58,7 @@ func (c *Context) expiring() (n int64, err error) {
 	if v, ok := c.View.(ExpiringCounter); ok {
 		return v.Expiring(), nil
 	}
-	err = c.View.Keys(nil, func(_ []byte, m *event.Meta) bool {
+	err = c.View.Keys(Range{}, func(_ []byte, m *event.Meta) bool {
 		if m.ExpireAt != 0 {
 			n++
 		}
@@ -73,11 +73,11 @@ func (c *Context) expiring() (n int64, err error) {
 func (c *Context) deleteKeys(from, end []byte, most int) (n int64, next []byte, err error) {
 	var arena []byte
 	var ends []int
-	values := 0
-	err = c.View.Keys(from, func(key []byte, m *event.Meta) bool {
-		if len(end) > 0 && string(key) >= string(end) {
-			return false
-		}
+	values, in := 0, Range{From: from}
+	if len(end) > 0 {
+		in.To = end
+	}
+	err = c.View.Keys(in, func(key []byte, m *event.Meta) bool {
 		if len(ends) == most || len(arena) > flushPageBytes || values > pageValueBytes {
 			next = append([]byte{}, key...)
 			return false

@@ -141,16 +141,12 @@ func (c *Context) copyOptions() (replace, ok bool) {
 }
 
 // runKeys replies the keys of a partition that match. It reads only the keys that begin with the
-// pattern's text before its first special character.
+// pattern's literal prefix.
 func runKeys(c *Context) error {
 	pattern, limit := c.Args[1], c.limits().Keys
-	prefix := literalPrefix(pattern)
 	var found [][]byte
 	looked, size := 0, 0
-	err := c.View.Keys(prefix, func(key []byte, m *event.Meta) bool {
-		if len(key) < len(prefix) || string(key[:len(prefix)]) != string(prefix) {
-			return false
-		}
+	err := c.View.Keys(withPrefix(Range{}, glob.Prefix(pattern)), func(key []byte, m *event.Meta) bool {
 		if looked++; looked > limit || size > c.limits().Event {
 			return false
 		}
@@ -173,15 +169,4 @@ func runKeys(c *Context) error {
 		c.Reply.Bulk(key)
 	}
 	return nil
-}
-
-// literalPrefix returns the part of a glob pattern before its first special character. All matching
-// keys begin with it.
-func literalPrefix(pattern []byte) []byte {
-	for i, b := range pattern {
-		if b == '*' || b == '?' || b == '[' || b == '\\' {
-			return pattern[:i]
-		}
-	}
-	return pattern
 }

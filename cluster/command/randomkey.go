@@ -53,7 +53,7 @@ func runRandomKey(c *Context) error {
 // firstLive replies the first live key among the first randomWalk keys, or null.
 func (c *Context) firstLive() error {
 	left, found := randomWalk, false
-	err := c.View.Keys(nil, func(key []byte, m *event.Meta) bool {
+	err := c.View.Keys(Range{}, func(key []byte, m *event.Meta) bool {
 		left--
 		if found = m.Type != event.TypeNone && !m.Expired(c.Now); found {
 			c.Reply.Bulk(key)
@@ -192,10 +192,7 @@ func (l *keyLeaf) add(key []byte, live bool, random *uint64) {
 // leaf reads up to randomLeaf keys under prefix. whole says that there are no more.
 func (c *Context) leaf(prefix []byte, random *uint64) (l keyLeaf, whole bool, err error) {
 	whole = true
-	err = c.View.Keys(prefix, func(key []byte, m *event.Meta) bool {
-		if !bytes.HasPrefix(key, prefix) {
-			return false
-		}
+	err = c.View.Keys(withPrefix(Range{}, prefix), func(key []byte, m *event.Meta) bool {
 		if l.n == randomLeaf {
 			whole = false
 			return false
@@ -228,7 +225,7 @@ func (c *Context) highest(prefix []byte, low byte) (byte, error) {
 
 // seek returns a copy of the first key ≥ from, or nil if there is none.
 func (c *Context) seek(from []byte) (key []byte, err error) {
-	err = c.View.Keys(from, func(k []byte, _ *event.Meta) bool {
+	err = c.View.Keys(Range{From: from}, func(k []byte, _ *event.Meta) bool {
 		key = append([]byte{}, k...)
 		return false
 	})

@@ -164,13 +164,8 @@ func (p *part) Meta(key []byte) (m event.Meta, ok bool, err error) {
 }
 
 // Keys implements command.View.
-func (p *part) Keys(from []byte, visit func([]byte, *event.Meta) bool) error {
-	return p.store.Keys(from, visit)
-}
-
-// KeysReverse implements command.View.
-func (p *part) KeysReverse(before []byte, visit func([]byte, *event.Meta) bool) error {
-	return p.store.Live(nil).KeysReverse(before, visit)
+func (p *part) Keys(in command.Range, visit func([]byte, *event.Meta) bool) error {
+	return p.store.Live(nil).KeysIn(in, visit)
 }
 
 // Len implements command.View.

@@ -110,27 +110,30 @@ func parseScan(args [][]byte, of event.Type) (q Scan, problem string) {
 }
 
 // ScanPage examines up to q.Count keys from a key on, but at most scanPageKeys keys and
-// scanPageBytes of matching ones. It calls take for each matching key that is live at now. The key
-// is borrowed for that call. next is the key to continue from, or nil after the partition's last
-// key. The caller owns it. A key that exists during the whole scan is returned exactly once.
-func ScanPage(view View, now int64, q *Scan, from []byte, take func(key []byte)) (next []byte, err error) {
-	left, size := min(q.Count, scanPageKeys), 0
-	err = view.Keys(from, func(key []byte, m *event.Meta) bool {
-		if left == 0 || size > scanPageBytes {
+// scanPageBytes of matching ones. It examines only keys with the pattern's literal prefix, and calls
+// take for each matching one that is live at now. The key is borrowed for that call. next is the key
+// to continue from, or nil if none is left. The caller owns it. A key that exists during the whole
+// scan is returned exactly once.
+func ScanPage(
+	view View, now int64, q *Scan, from []byte, take func(key []byte),
+) (next []byte, examined int64, err error) {
+	most, size := min(q.Count, scanPageKeys), 0
+	err = view.Keys(withPrefix(Range{From: from}, glob.Prefix(q.Pattern)), func(key []byte, m *event.Meta) bool {
+		if examined == most || size > scanPageBytes {
 			next = bytes.Clone(key)
 			if next == nil {
 				next = []byte{}
 			}
 			return false
 		}
-		left--
+		examined++
 		if m.Type != event.TypeNone && !m.Expired(now) && q.matches(key, m.Type) {
 			size += len(key)
 			take(key)
 		}
 		return true
 	})
-	return next, err
+	return next, examined, err
 }
 
 func (q *Scan) matches(key []byte, t event.Type) bool {
@@ -140,8 +143,12 @@ func (q *Scan) matches(key []byte, t event.Type) bool {
 }
 
 // runScan does a partition's part of SCAN. Args[1] isn't a numeric cursor but the key to start
-// from, which is "" at first. The reply is an array of two: the key to continue from (null at the
-// end), and the array of keys. The front end translates numeric cursors.
+// from, which is "" at first. The reply is an array of two: the key to continue from, and the array
+// of keys. The front end translates numeric cursors.
+//
+// In the last page, the number of examined keys takes the place of the key, so that the front end can
+// spend the rest of COUNT on further partitions. Releases up to 1.5.0 reply a null there, and their
+// front ends take anything but a string for the end.
 func runScan(c *Context) error {
 	q, problem := ParseScan(c.Args[2:])
 	if problem != "" {
@@ -150,7 +157,7 @@ func runScan(c *Context) error {
 	}
 	var page Reply
 	n := 0
-	next, err := ScanPage(c.View, c.Now, &q, c.Args[1], func(key []byte) {
+	next, examined, err := ScanPage(c.View, c.Now, &q, c.Args[1], func(key []byte) {
 		page.Bulk(key)
 		n++
 	})
@@ -159,7 +166,7 @@ func runScan(c *Context) error {
 	}
 	c.Reply.Array(2)
 	if next == nil {
-		c.Reply.Null()
+		c.Reply.Int(examined)
 	} else {
 		c.Reply.Bulk(next)
 	}

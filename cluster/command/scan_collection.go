@@ -42,9 +42,10 @@ type scanPart struct {
 	score      float64
 }
 
-// scanElements implements HSCAN and its variants. A page ends after COUNT examined elements, or
-// when it is large. It never ends after an element with an empty name, because that cursor would
-// mean the end of the scan. An element that exists during the whole scan is returned exactly once.
+// scanElements implements HSCAN and its variants. It examines only elements with the pattern's
+// literal prefix. A page ends after COUNT of them, or when it is large. It never ends after an element
+// with an empty name, because that cursor would mean the end of the scan. An element that exists during
+// the whole scan is returned exactly once.
 func (c *Context) scanElements(t event.Type, reverse bool) error {
 	key := c.Args[1]
 	r, ok, err := c.lookType(key, t)
@@ -68,6 +69,7 @@ func (c *Context) scanElements(t event.Type, reverse bool) error {
 			in.From = append(c.hold(cursor), 0)
 		}
 	}
+	in = withPrefix(in, glob.Prefix(q.Pattern))
 	var found []scanPart
 	var last []byte
 	left, size, more := min(q.Count, int64(c.limits().ScanCount)), 0, false

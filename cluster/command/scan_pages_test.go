@@ -120,3 +120,26 @@ func TestTableScanPages(t *testing.T) {
 		}
 	}
 }
+
+// A scan whose pattern changes continues from its cursor, in its direction.
+func TestScansWithAChangingPattern(t *testing.T) {
+	e := scanExecutor(t)
+	for _, name := range []string{"a1", "a2", "b1", "b2", "b3", "c1", "c2"} {
+		scanLine(e, "sadd", "s", name)
+		scanLine(e, "set", "t:"+name, "v")
+	}
+	for _, c := range []struct{ scan, pattern, want string }{
+		{"sscan s 0", "a*", ""}, {"sscan s 0", "c*", "c1 c2"}, {"sscan s 0", "*", "b2 b3 c1 c2"},
+		{`srevscan s ""`, "a*", "a2 a1"}, {`srevscan s ""`, "c*", ""}, {`srevscan s ""`, "*", "b2 b1 a2 a1"},
+		{`advscan t "" kv`, "a*", ""}, {`advscan t "" kv`, "c*", "c1 c2"},
+		{`advrevscan t "" kv`, "a*", "a2 a1"}, {`advrevscan t "" kv`, "c*", ""},
+	} {
+		args := commandtest.Words(c.scan + " match b* count 1")
+		args[2] = []byte(scanTexts(string(e.Do(args...)))[0])
+		args[len(args)-3], args[len(args)-1] = []byte(c.pattern), []byte("100")
+		page := scanTexts(string(e.Do(args...)))
+		if got := strings.Join(page[1:], " "); got != c.want || page[0] != "" && page[0] != "0" {
+			t.Errorf("%s for b*, and then for %s: got %q, want %q and the end", c.scan, c.pattern, page, c.want)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package command
 import (
 	"bytes"
 	"encoding/base64"
+	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/event/glob"
@@ -159,21 +160,16 @@ func (p *tablePage) cursor(sub []byte) string {
 
 // collect gathers the keys of the page.
 func (p *tablePage) collect() error {
-	if p.kind&scanReverse != 0 {
-		before := p.after
-		if before == nil {
-			before = append(append([]byte(nil), p.prefix[:len(p.prefix)-1]...), ':'+1)
-		}
-		return p.c.View.KeysReverse(before, p.visit)
+	in := Range{Reverse: p.kind&scanReverse != 0}
+	switch {
+	case in.Reverse:
+		in.To = p.after
+	case p.after != nil && p.sub == nil:
+		in.From = append(bytes.Clone(p.after), 0)
+	default:
+		in.From = p.after
 	}
-	from := p.prefix
-	if p.after != nil {
-		from = p.after
-		if p.sub == nil {
-			from = append(append([]byte(nil), from...), 0)
-		}
-	}
-	return p.c.View.Keys(from, p.visit)
+	return p.c.View.Keys(withPrefix(in, slices.Concat(p.prefix, glob.Prefix(p.pattern))), p.visit)
 }
 
 // canEndPage reports whether a page may end after the last key. It may not if the key is only the
@@ -181,9 +177,6 @@ func (p *tablePage) collect() error {
 func (p *tablePage) canEndPage() bool { return len(p.last) > len(p.prefix) }
 
 func (p *tablePage) visit(key []byte, m *event.Meta) bool {
-	if !bytes.HasPrefix(key, p.prefix) {
-		return false
-	}
 	if (p.left <= 0 || p.size > scanPageBytes) && p.canEndPage() {
 		p.more = true
 		return false

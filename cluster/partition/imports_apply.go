@@ -309,7 +309,7 @@ func (e *importEvent) maybeRevive(u *ImportUnit, n int) error {
 func (e *importEvent) slotPage(slots, from []byte) (args [][]byte, next []byte, err error) {
 	args = [][]byte{[]byte(del.Name)}
 	keys, size := 0, 0
-	err = e.eval.view.Keys(from, func(key []byte, _ *event.Meta) bool {
+	err = e.eval.view.Keys(command.Range{From: from}, func(key []byte, _ *event.Meta) bool {
 		if keys == min(slotPageKeys, e.limits.Batch) || size > slotPageBytes {
 			next = bytes.Clone(key)
 			return false

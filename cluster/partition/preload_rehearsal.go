@@ -165,7 +165,6 @@ func (r *rehearsal) CountScores(key []byte, m *event.Meta, in command.ScoreRange
 // Sampler implements command.Sampler. The evaluation will draw other elements.
 func (*rehearsal) Sampler([]byte, *event.Meta) store.Sample { return failingSample(errRehearsed) }
 
-// Keys, KeysReverse and Len implement command.View. No command that names keys needs them.
-func (*rehearsal) Keys([]byte, func([]byte, *event.Meta) bool) error        { return errRehearsed }
-func (*rehearsal) KeysReverse([]byte, func([]byte, *event.Meta) bool) error { return errRehearsed }
+// Keys and Len implement command.View. No command that names keys needs them.
+func (*rehearsal) Keys(command.Range, func([]byte, *event.Meta) bool) error { return errRehearsed }
 func (*rehearsal) Len() int64                                               { return 0 }

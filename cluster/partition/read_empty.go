@@ -147,8 +147,7 @@ func (r *emptyRun) evaluate(spec *command.Spec, args [][]byte, reply *command.Re
 
 func (r *emptyRun) Emit(*event.Mutation)                                     { r.err = errNeedsPartition }
 func (r *emptyRun) Meta([]byte) (event.Meta, bool, error)                    { return event.Meta{}, false, r.err }
-func (r *emptyRun) Keys([]byte, func([]byte, *event.Meta) bool) error        { return r.err }
-func (r *emptyRun) KeysReverse([]byte, func([]byte, *event.Meta) bool) error { return r.err }
+func (r *emptyRun) Keys(command.Range, func([]byte, *event.Meta) bool) error { return r.err }
 func (r *emptyRun) Len() int64                                               { return 0 }
 
 func (r *emptyRun) Element([]byte, *event.Meta, []byte) (command.Element, bool, error) {

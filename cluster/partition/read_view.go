@@ -42,16 +42,11 @@ func (v *stateView) Meta(key []byte) (m event.Meta, ok bool, err error) {
 }
 
 // Keys implements command.View.
-func (v *stateView) Keys(from []byte, visit func([]byte, *event.Meta) bool) error {
+func (v *stateView) Keys(in command.Range, visit func([]byte, *event.Meta) bool) error {
 	if v.snap == nil {
 		return errTorn
 	}
-	return v.snap.Keys(from, visit)
-}
-
-// KeysReverse implements command.View.
-func (v *stateView) KeysReverse(before []byte, visit func([]byte, *event.Meta) bool) error {
-	return v.snap.KeysReverse(before, visit)
+	return v.snap.KeysIn(in, visit)
 }
 
 // PreloadBranches implements command.BranchPreloader.

@@ -102,10 +102,10 @@ func (s *scripts) scan(spec *command.Spec, args [][]byte, at int, reply *command
 		reply.Buf = append(reply.Buf, s.page.Buf...)
 		return nil
 	}
-	// The page is an array of two: the text, or null at the end of SCAN, and the array of elements.
+	// The page is an array of two: the text, or an integer at the end of SCAN, and the array of elements.
 	head, rest, _ := bytes.Cut(s.page.Buf[len("*2\r\n"):], []byte("\r\n"))
 	next := uint64(0)
-	if size, err := strconv.Atoi(string(head[1:])); err == nil && size >= 0 {
+	if size, err := strconv.Atoi(string(head[1:])); err == nil && head[0] == '$' {
 		if size > 0 || spec.Name == "scan" {
 			next = table.Issue(spec.Name, key, command.ScanPosition{Text: rest[:size], Again: from.Again})
 		}

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -132,8 +133,8 @@ func weigh(exists bool, expireAt, keys, expiring int64) int64 {
 	return keys
 }
 
-// ownKeys returns the keys that the open batch has changed, sorted, starting at from.
-func (v *wholeView) ownKeys(from []byte) [][]byte {
+// ownKeys returns the keys that the open batch has changed, sorted, within a range.
+func (v *wholeView) ownKeys(in command.Range) [][]byte {
 	b := v.eval.proposer.open
 	if v.of != b || v.sorted != len(b.ev.Mutations) {
 		v.keys = v.keys[:0]
@@ -146,13 +147,21 @@ func (v *wholeView) ownKeys(from []byte) [][]byte {
 		v.keys = slices.CompactFunc(v.keys, bytes.Equal)
 		v.of, v.sorted = b, len(b.ev.Mutations)
 	}
-	at, _ := slices.BinarySearchFunc(v.keys, from, bytes.Compare)
-	return v.keys[at:]
+	keys := v.keys
+	if in.To != nil {
+		end, _ := slices.BinarySearchFunc(keys, in.To, bytes.Compare)
+		keys = keys[:end]
+	}
+	at, _ := slices.BinarySearchFunc(keys, in.From, bytes.Compare)
+	return keys[at:]
 }
 
 // Keys implements command.View on applied state, overlaid with the open batch.
-func (v *wholeView) Keys(from []byte, visit func([]byte, *event.Meta) bool) error {
-	own := v.ownKeys(from)
+func (v *wholeView) Keys(in command.Range, visit func([]byte, *event.Meta) bool) error {
+	if in.Reverse { // only table scans do that, and scripts and transactions refuse them
+		return errors.New("partition: a transaction can't walk over keys in reverse")
+	}
+	own := v.ownKeys(in)
 	if len(own) > 0 {
 		v.dirty = true
 	}
@@ -167,7 +176,7 @@ func (v *wholeView) Keys(from []byte, visit func([]byte, *event.Meta) bool) erro
 		more = more && err == nil
 	}
 	if !v.eval.proposer.open.flushed {
-		walked := v.flightView.Keys(from, func(key []byte, m *event.Meta) bool {
+		walked := v.flightView.Keys(in, func(key []byte, m *event.Meta) bool {
 			for more && len(own) > 0 && bytes.Compare(own[0], key) < 0 {
 				show(own[0])
 				own = own[1:]
@@ -231,7 +240,7 @@ func (t *wholeTx) removeOwn() error {
 	c.Spec, c.View, c.Tx, c.Now = del, t.view, t.batchTx, b.ev.Wall
 	t.eval.peers.Prepare(c)
 	c.Reply = &command.Reply{}
-	for _, key := range slices.Clone(t.view.ownKeys(nil)) {
+	for _, key := range slices.Clone(t.view.ownKeys(command.Range{})) {
 		c.Args = [][]byte{[]byte(del.Name), key}
 		if err := del.Run(c); err != nil {
 			return err

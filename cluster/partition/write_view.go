@@ -37,13 +37,8 @@ func (v *flightView) Meta(key []byte) (event.Meta, bool, error) {
 
 // Keys implements command.View on applied state. That is enough, because a request that walks over
 // keys runs only when its lane has nothing in flight.
-func (v *flightView) Keys(from []byte, visit func([]byte, *event.Meta) bool) error {
-	return v.applied().Keys(from, visit)
-}
-
-// KeysReverse implements command.View on applied state, like Keys.
-func (v *flightView) KeysReverse(before []byte, visit func([]byte, *event.Meta) bool) error {
-	return v.applied().KeysReverse(before, visit)
+func (v *flightView) Keys(in command.Range, visit func([]byte, *event.Meta) bool) error {
+	return v.applied().KeysIn(in, visit)
 }
 
 // Len implements command.View on applied state, like Keys.

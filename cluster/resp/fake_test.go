@@ -42,6 +42,7 @@ type fakePartition struct {
 	version int64
 	waits   fakeWaits
 	reading atomic.Int64 // running reads of many rows
+	walks   atomic.Int64 // calls of Keys
 	context command.Context
 }
 
@@ -77,14 +78,17 @@ func (p *fakePartition) Meta(key []byte) (event.Meta, bool, error) {
 	return *m, true, nil
 }
 
-func (p *fakePartition) Keys(from []byte, visit func([]byte, *event.Meta) bool) error {
+func (p *fakePartition) Keys(in command.Range, visit func([]byte, *event.Meta) bool) error {
+	p.walks.Add(1)
 	var all []string
 	for k := range p.keys {
-		if k >= string(from) {
+		if k >= string(in.From) && (in.To == nil || k < string(in.To)) {
 			all = append(all, k)
 		}
 	}
-	slices.Sort(all)
+	if slices.Sort(all); in.Reverse {
+		slices.Reverse(all)
+	}
 	for _, k := range all {
 		if m := p.keys[k]; m != nil && !visit([]byte(k), m) {
 			break

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
-	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/command"
 )
 
@@ -51,23 +50,6 @@ func init() {
 		}
 		return nil
 	}
-}
-
-// KeysReverse implements command.View.
-func (p *fakePartition) KeysReverse(before []byte, visit func([]byte, *event.Meta) bool) error {
-	var all []string
-	for k := range p.keys {
-		if k < string(before) {
-			all = append(all, k)
-		}
-	}
-	slices.Sort(all)
-	for _, k := range slices.Backward(all) {
-		if !visit([]byte(k), p.keys[k]) {
-			break
-		}
-	}
-	return nil
 }
 
 // texts returns the bulk strings of a reply.

@@ -21,7 +21,7 @@ type Element struct {
 	Score float64
 }
 
-// Range is a range of elements by subkey: From ≤ sub < To. A nil bound is open.
+// Range is a range of keys, or of elements by subkey: From ≤ name < To. A nil bound is open.
 type Range struct {
 	From, To []byte
 	Reverse  bool // from the end

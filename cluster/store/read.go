@@ -85,31 +85,12 @@ func (n *Snapshot) Tombstone(buf, key []byte) (m event.Meta, buf2 []byte, ok boo
 // Keys visits the keys ≥ from in byte order with their meta rows, including expired keys, until
 // visit returns false. key and m are valid only during the call.
 func (n *Snapshot) Keys(from []byte, visit func(key []byte, m *event.Meta) bool) error {
-	return visitKeys(n.reader, from, visit)
+	return visitKeys(n.reader, Range{From: from}, visit)
 }
 
-// KeysReverse visits the keys below before in descending byte order. An empty before is above all
-// keys. Otherwise it works like Keys.
-func (n *Snapshot) KeysReverse(before []byte, visit func(key []byte, m *event.Meta) bool) error {
-	upper := []byte{famMeta + 1}
-	if len(before) > 0 {
-		upper = appendMetaKey(nil, before)
-	}
-	it, err := n.reader.NewIterator([]byte{famMeta}, upper)
-	if err != nil {
-		return fmt.Errorf("store: iterate keys below %q: %w", clip(before), err)
-	}
-	defer it.Close()
-	var m event.Meta
-	for ok := it.Last(); ok; ok = it.Prev() {
-		if err := decodeMeta(&m, it.Value()); err != nil {
-			return fmt.Errorf("key %q: %w", clip(it.Key()[1:]), err)
-		}
-		if !visit(it.Key()[1:], &m) {
-			return nil
-		}
-	}
-	return it.Err()
+// KeysIn is Keys for a range. It passes over no deleted row outside of the range.
+func (n *Snapshot) KeysIn(in Range, visit func(key []byte, m *event.Meta) bool) error {
+	return visitKeys(n.reader, in, visit)
 }
 
 // Own is Store.Own on the snapshot.
@@ -119,12 +100,16 @@ func (n *Snapshot) Own(kind event.OwnKind, visit func(id, value []byte) bool) er
 
 // Keys is Snapshot.Keys on the state at the time of the call. Any goroutine may call it.
 func (s *Store) Keys(from []byte, visit func(key []byte, m *event.Meta) bool) error {
-	return visitKeys(s.engine, from, visit)
+	return visitKeys(s.engine, Range{From: from}, visit)
 }
 
-func visitKeys(r engine.Reader, from []byte, visit func(key []byte, m *event.Meta) bool) error {
+func visitKeys(r engine.Reader, in Range, visit func(key []byte, m *event.Meta) bool) error {
+	upper := []byte{famMeta + 1}
+	if in.To != nil {
+		upper = appendMetaKey(nil, in.To)
+	}
 	var m event.Meta
-	return scan(r, appendMetaKey(nil, from), []byte{famMeta + 1}, func(key, value []byte) (bool, error) {
+	return walk(r, appendMetaKey(nil, in.From), upper, in.Reverse, in.Skip, func(key, value []byte) (bool, error) {
 		if err := decodeMeta(&m, value); err != nil {
 			return false, fmt.Errorf("key %q: %w", clip(key[1:]), err)
 		}

@@ -154,7 +154,7 @@ func (e *Executor) scan(r *command.Reply, args [][]byte) {
 	from := e.cursors[n]
 	delete(e.cursors, n)
 	var keys [][]byte
-	next, err := command.ScanPage(e.Store, e.Now(), &q, from, func(key []byte) {
+	next, _, err := command.ScanPage(e.Store, e.Now(), &q, from, func(key []byte) {
 		keys = append(keys, append([]byte{}, key...))
 	})
 	if err != nil {

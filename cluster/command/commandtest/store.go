@@ -56,31 +56,20 @@ func (s *Store) Meta(key []byte) (event.Meta, bool, error) {
 }
 
 // Keys implements command.View.
-func (s *Store) Keys(from []byte, visit func(key []byte, m *event.Meta) bool) error {
+func (s *Store) Keys(in command.Range, visit func(key []byte, m *event.Meta) bool) error {
 	if s.ReadError != nil {
 		return s.ReadError
 	}
-	for i := sort.SearchStrings(s.sorted, string(from)); i < len(s.sorted); i++ {
-		m := s.rows[s.sorted[i]]
-		if !visit([]byte(s.sorted[i]), &m) {
-			break
-		}
+	keys := s.sorted[sort.SearchStrings(s.sorted, string(in.From)):]
+	if in.To != nil {
+		keys = keys[:sort.SearchStrings(keys, string(in.To))]
 	}
-	return nil
-}
-
-// KeysReverse implements command.View.
-func (s *Store) KeysReverse(before []byte, visit func(key []byte, m *event.Meta) bool) error {
-	if s.ReadError != nil {
-		return s.ReadError
+	order := slices.All(keys)
+	if in.Reverse {
+		order = slices.Backward(keys)
 	}
-	end := len(s.sorted)
-	if len(before) > 0 {
-		end = sort.SearchStrings(s.sorted, string(before))
-	}
-	for i := end - 1; i >= 0; i-- {
-		m := s.rows[s.sorted[i]]
-		if !visit([]byte(s.sorted[i]), &m) {
+	for _, key := range order {
+		if m := s.rows[key]; !visit([]byte(key), &m) {
 			break
 		}
 	}
