@@ -80,7 +80,9 @@ func newExec(q *replies, args [][]byte, ns *Namespace, partition int) *call {
 // plain reports whether all commands go to a partition whose reply can be sent to the client unchanged.
 func plain(items []queuedCommand) bool {
 	for i := range items {
-		if it := &items[i]; it.partition < 0 || it.apart || it.scan != nil || it.prefixed && it.Spec.Flags&command.RepliesKey != 0 {
+		it := &items[i]
+		scans := it.scan != nil || it.page != nil
+		if it.partition < 0 || it.apart || scans || it.prefixed && it.Spec.Flags&command.RepliesKey != 0 {
 			return false
 		}
 	}
@@ -149,9 +151,10 @@ func resume(who *session, it *queuedCommand) bool {
 	var problem string
 	switch {
 	case it.Spec.Name == "scan":
-		if it.scan, problem = scanFrom(who, it.Args); problem == "" {
-			it.partition = it.scan.Partition
-			it.Args = append([][]byte{it.Args[0], it.scan.From}, it.Args[2:]...)
+		// The page has one partition. Further ones would be read outside of the transaction's order.
+		if it.page, problem = resumeScan(who, it.Args); problem == "" {
+			it.partition = it.page.at.Partition
+			it.Args = append([][]byte{it.Args[0], it.page.at.From}, it.Args[2:]...)
 		}
 	case hasNumericCursor(it.Spec, it.prefixed):
 		if it.scan, problem = elementsFrom(who, it.Spec, it.Args); problem == "" {
@@ -195,10 +198,11 @@ func answerItems(c *conn, items []queuedCommand) {
 // answerItem writes the partitions' reply to one queued command.
 func answerItem(c *conn, it *queuedCommand) {
 	switch {
-	case it.scan != nil && it.Spec.Flags&command.NumericScan != 0:
-		answerElements(&c.replies, it.scan, it.reply)
 	case it.scan != nil:
-		answerPage(&c.replies, it.scan, it.ns, it.reply)
+		answerElements(&c.replies, it.scan, it.reply)
+	case it.page != nil:
+		it.page.take(it.reply)
+		it.page.answer(&c.replies)
 	case it.prefixed && it.Spec.Flags&command.RepliesKey != 0:
 		c.replies.raw(withNamespace(nil, it.reply, it.ns.Name))
 	default:

@@ -5,35 +5,29 @@ import (
 	mathrand "math/rand/v2"
 	"strconv"
 
+	"github.com/zankv/zankv/cdc/event/glob"
 	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/resp/cursors"
 )
 
-// scan answers SCAN. It walks one partition after another, and each call reads a page of one of
-// them.
+// scan answers SCAN. It walks one partition after another.
 func scan(rd *round, spec *command.Spec, args [][]byte) (problem string) {
-	at, problem := scanFrom(rd.session, args)
+	s, problem := resumeScan(rd.session, args)
 	if problem != "" {
 		return problem
 	}
-	for !at.Only.Has(at.Partition) {
-		at.Partition, at.From = at.Partition+1, nil
-		if at.Partition == rd.session.ns.Partitions {
-			answerScan(rd.replies, 0, []byte("*0\r\n"))
-			return ""
-		}
-	}
-	line := append([][]byte{args[0], at.From}, args[2:]...)
-	answerPage(rd.replies, at, rd.session.ns, rd.askCovered(at.Partition, spec, line))
+	s.fill(rd, spec, args)
+	s.answer(rd.replies)
 	return ""
 }
 
-// scanFrom returns the position from which a SCAN continues.
-func scanFrom(who *session, args [][]byte) (at *cursors.Cursor, problem string) {
+// resumeScan returns the empty page with which a SCAN continues.
+func resumeScan(who *session, args [][]byte) (s *scanPage, problem string) {
 	id, problem := command.ParseCursor(args[1])
-	if problem == "" {
-		_, problem = command.ParseScan(args[2:])
+	if problem != "" {
+		return nil, problem
 	}
+	q, problem := command.ParseScan(args[2:])
 	if problem != "" {
 		return nil, problem
 	}
@@ -46,14 +40,21 @@ func scanFrom(who *session, args [][]byte) (at *cursors.Cursor, problem string) 
 	}
 	// A scan that begins again, or continues at another node, covers all partitions. The node's share may have
 	// changed since the scan began, and the client may be done with the nodes that got the rest.
-	switch at = resumed(who, id, "scan", port); {
+	at := resumed(who, id, "scan", port)
+	switch {
 	case id == 0:
 		at.Only, problem = who.covered(false)
 	case at.Partitions != 0 && at.Partitions != who.ns.Partitions: // a growth has moved the keys
 		*at = who.srv.beginAgain(at.Subject)
 	}
 	at.Partitions = who.ns.Partitions
-	return at, problem
+	first, end := who.ns.partitionsOf(glob.Prefix(q.Pattern))
+	if at.Partition < first {
+		at.Partition, at.From = first, nil
+	}
+	// If the pattern has changed, its partitions may lie behind the cursor. The scan then ends with the current one.
+	end = max(end, at.Partition+1)
+	return &scanPage{at: at, end: end, left: min(q.Count, int64(who.srv.opt.Limits.ScanCount))}, problem
 }
 
 // resumed returns a copy of a command's cursor with an id. For 0 or an unknown id, it returns the beginning.
@@ -63,24 +64,6 @@ func resumed(who *session, id uint64, name string, key []byte) *cursors.Cursor {
 		at = who.srv.findCursor(at.Subject, id)
 	}
 	return &at
-}
-
-// answerPage sends a page of keys and stores the cursor for the next one.
-func answerPage(q *replies, at *cursors.Cursor, ns *Namespace, reply []byte) {
-	next, keys, ok := splitScan(reply)
-	if !ok {
-		q.raw(reply)
-		return
-	}
-	at.From = bytes.Clone(next)
-	if next == nil {
-		at.Partition++
-	}
-	if at.Partition == ns.Partitions {
-		answerScan(q, 0, keys)
-		return
-	}
-	answerScan(q, q.session.srv.cursors.Add(q.session.id, *at), keys)
 }
 
 func answerScan(q *replies, next uint64, keys []byte) {

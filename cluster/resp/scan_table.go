@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/zankv/zankv/cdc/event/glob"
 	"github.com/zankv/zankv/cluster/command"
 )
 
@@ -135,7 +136,10 @@ func (s *tableScan) parse(who *session, spec *command.Spec, args [][]byte, arg [
 		s.q.Count = defaultTableCount
 	}
 	s.q.Count = min(s.q.Count, int64(who.srv.opt.Limits.ScanCount))
-	return s.choosePartitions(who, text)
+	problem = s.choosePartitions(who, text)
+	first, end := s.ns.partitionsOf(slices.Concat(table, []byte{':'}, glob.Prefix(s.q.Pattern)))
+	s.at = slices.DeleteFunc(s.at, func(at partitionCursor) bool { return at.partition < first || at.partition >= end })
+	return problem
 }
 
 // choosePartitions finds the partitions to ask: those named in the cursor, or at the beginning all

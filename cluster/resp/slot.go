@@ -3,8 +3,18 @@ package resp
 import "github.com/zankv/zankv/cluster/store"
 
 // partition returns the partition of a logical key.
-func (ns *Namespace) partition(key []byte) int {
-	return int(store.Partitioning{Hash: ns.Hash, Partitions: uint32(ns.Partitions)}.PartitionOf(key))
+func (ns *Namespace) partition(key []byte) int { return int(ns.cut().PartitionOf(key)) }
+
+// partitionsOf returns the partitions in [first, end) that may have keys with a prefix.
+func (ns *Namespace) partitionsOf(prefix []byte) (first, end int) {
+	if p, ok := ns.cut().PartitionOfPrefix(prefix); ok {
+		return int(p), int(p) + 1
+	}
+	return 0, ns.Partitions
+}
+
+func (ns *Namespace) cut() store.Partitioning {
+	return store.Partitioning{Hash: ns.Hash, Partitions: uint32(ns.Partitions)}
 }
 
 // keySlot returns a key's Redis Cluster slot.

@@ -64,7 +64,8 @@ type queuedCommand struct {
 	partition int
 	prefixed  bool
 	slot      int             // the slot of its keys on a cluster port; here if there is none
-	scan      *cursors.Cursor // for SCAN and scans of elements: the position to continue from
+	scan      *cursors.Cursor // for scans of elements: the position to continue from
+	page      *scanPage       // for SCAN
 	problem   string          // an error that EXEC finds; it becomes the command's reply
 	reply     []byte          // the partitions' reply, once EXEC has it
 	apart     bool            // it concerns several databases, and gets its reply from runApart

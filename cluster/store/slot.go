@@ -65,6 +65,15 @@ func (c Partitioning) PartitionOf(key []byte) uint32 {
 	return PartitionBySlot(key, c.Partitions)
 }
 
+// PartitionOfPrefix returns the partition of all keys that begin with a prefix. It returns false unless
+// the prefix has a whole hash tag that decides the partition.
+func (c Partitioning) PartitionOfPrefix(prefix []byte) (uint32, bool) {
+	if c.Hash == HashMurmur3 || len(hashTag(prefix)) == len(prefix) {
+		return 0, false
+	}
+	return c.PartitionOf(prefix), true
+}
+
 // Numbers is a set of Count partition numbers: First, First+Step, and so on.
 type Numbers struct{ First, Step, Count uint32 }
 
