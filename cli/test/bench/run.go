@@ -82,6 +82,7 @@ func Run(ctx context.Context, o Options) (rep Report, err error) {
 	leaveOut("Valkey", o.Valkey == "", durableName, durableTypesName, farLinkName, growthName, zonesName, headlineName)
 	leaveOut("Kvrocks", o.Kvrocks == "",
 		largeName, largeMemoryName, sustainedName, coldName, fastName, volumeName, headlineName)
+	leaveOut("Valkey or Kvrocks", o.Valkey == "" || o.Kvrocks == "", patternName)
 	leaveOut("root, FUSE or loop devices", volume.Check() != nil, volumeName, bulkVolumeName)
 	leaveOut("root or /dev/net/tun", processes.CheckLine() != nil,
 		farSwitchName, farRepairName, farLinkName, farWaysName, farToolsName, sickName, zonesName, bulkFarName)

@@ -114,6 +114,7 @@ func allSections(o *Options) []Section {
 		returnSection(o),
 		volumeSection(o),
 		prefixSection(o),
+		patternSection(o),
 		indexSection(o),
 		agingSection(o, redis, one),
 		expirySection(o),
