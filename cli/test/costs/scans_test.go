@@ -35,7 +35,7 @@ func TestScansReadOnlyTheirPrefix(t *testing.T) {
 			must(t, err)
 			rows, found := d.meter.rows()-before, strings.Count(fmt.Sprint(reply), "b000000")
 			if rows > mostRows || found != wanted {
-				t.Errorf("%s, %s: %d rows for %d names, want at most %d for %d", when, line, rows, found, mostRows, wanted)
+				t.Errorf("%s, %s: %d rows for %d names, want few rows for %d", when, line, rows, found, wanted)
 			}
 		}
 	}
