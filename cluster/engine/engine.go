@@ -102,4 +102,7 @@ type Metrics struct {
 	BlockCacheBytes  uint64 // of the shared cache, for all databases together
 	LevelFiles       []uint64
 	BackgroundErrors uint64
+	// DeletionPending says that a snapshot still sees a deleted range, or that the engine is about to drop the
+	// range's files. A compaction would only rewrite or read them.
+	DeletionPending bool
 }

@@ -67,6 +67,8 @@ func (e *Engine) Compact(ctx context.Context, r engine.Range) error {
 	// A file may have reached the last level with its deletions, by a move or under a snapshot.
 	options.SetBottommostLevelCompaction(grocksdb.KForceOptimized)
 
+	e.dropper.placing.RLock()
+	defer e.dropper.placing.RUnlock()
 	disabled := make(chan struct{})
 	keep := context.AfterFunc(ctx, func() {
 		e.db.DisableManualCompaction()

@@ -26,6 +26,7 @@ func (e *Engine) Metrics() engine.Metrics {
 		BackgroundErrors: e.property("background-errors"),
 		BlockCacheBytes:  e.shared.BlockCacheBytes(),
 		LevelFiles:       make([]uint64, levelCount),
+		DeletionPending:  e.dropper.pending(),
 	}
 	if e.failed.Load() != nil { // RocksDB counts a failed flush only after it has reported it
 		m.BackgroundErrors = max(m.BackgroundErrors, 1)

@@ -3,7 +3,8 @@
 // All writes bypass RocksDB's own log and go into one column family. So after a crash the database
 // holds exactly what its flushes wrote. RocksDB flushes memtables in the order in which they were
 // filled, so that is a prefix of the batches. Small batches reach RocksDB together, and sorted
-// (gather.go). A bulk load passes the memtable by, and keeps that prefix (bulk.go).
+// (gather.go). A bulk load passes the memtable by, and keeps that prefix (bulk.go). The files
+// within a deleted range are dropped without a compaction (drop.go).
 //
 // Invariants, in addition to the engine's own:
 //
@@ -59,6 +60,7 @@ type Engine struct {
 
 	gathered          gathered
 	bulk              *bulkLoader
+	dropper           *fileDropper
 	getOdds, packOdds missOdds
 	unchecked         atomic.Int64 // bytes written since keepMemtables looked
 	memtableBytes     uint64       // while the database isn't large
@@ -102,7 +104,7 @@ func Open(dir string, shared *Shared, options Options) (*Engine, error) {
 	}
 	e := &Engine{dir: dir, shared: shared, sizesItself: options.MemtableBytes == 0}
 	options.complete()
-	e.memtableBytes, e.bulk = options.MemtableBytes, newBulkLoader(e)
+	e.memtableBytes, e.bulk, e.dropper = options.MemtableBytes, newBulkLoader(e), &fileDropper{e: e}
 	e.fileBytes.Store(leastFile)
 	if err := e.open(options); err != nil {
 		shared.release(e)
@@ -258,6 +260,9 @@ func (e *Engine) Write(b *engine.Batch) error {
 	if done, err := e.gather(b); done || err != nil {
 		return err
 	}
+	if b.DeletesRanges() {
+		return e.dropper.write(b)
+	}
 	return e.insert(b)
 }
 
@@ -354,6 +359,7 @@ func (e *Engine) Close() error {
 		return fmt.Errorf("engine/rocks: close %s: %w: %d iterators and snapshots are open", e.dir, engine.ErrInUse, n)
 	}
 	e.life.closed = true
+	e.dropper.close()
 	e.dropPiles()
 	e.bulk.close()
 	e.db.Close()

@@ -50,6 +50,8 @@ func (e *Engine) ingest(ctx context.Context, l layer.Layer, ends familyEnds) (er
 	options := grocksdb.NewDefaultIngestExternalFileOptions()
 	defer options.Destroy()
 	options.SetMoveFiles(true)
+	e.dropper.placing.RLock()
+	defer e.dropper.placing.RUnlock()
 	return e.db.IngestExternalFile(w.paths, options)
 }
 
