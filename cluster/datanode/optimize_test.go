@@ -33,6 +33,7 @@ type optimizing struct {
 	finish  chan error
 	stored  atomic.Uint64 // the size of each store
 	flushes atomic.Int64
+	pending atomic.Bool // each store's Metrics.DeletionPending
 }
 
 type steppedEngine struct {
@@ -41,7 +42,9 @@ type steppedEngine struct {
 	partition string
 }
 
-func (e steppedEngine) Metrics() engine.Metrics { return engine.Metrics{DiskBytes: e.o.stored.Load()} }
+func (e steppedEngine) Metrics() engine.Metrics {
+	return engine.Metrics{DiskBytes: e.o.stored.Load(), DeletionPending: e.o.pending.Load()}
+}
 
 func (e steppedEngine) Flush() error {
 	e.o.flushes.Add(1)
@@ -347,4 +350,24 @@ func TestDeletionByPrefixFlushesAndCompacts(t *testing.T) {
 			t.Errorf("compacts\n%s, want\n%s", got, want)
 		}
 	})
+}
+
+// A flush is followed by one compaction of all rows, once the engine has finished the deletion.
+func TestFlushIsCompactedWhenItIsOver(t *testing.T) {
+	for _, command := range []string{"FLUSHDB", "FLUSHALL"} {
+		withOptimizing(t, func(o *optimizing) {
+			t, client := o.t, o.client()
+			setMany(t, client, "logs:{b}", manyKeys, "v") // the tag leads to partition 0
+			o.pending.Store(true)
+			says(t, client, command, "OK")
+			if time.Sleep(time.Minute); len(o.began) > 0 || o.status().DeletedRanges != 1 {
+				t.Fatalf("while a snapshot sees the keys: %d compactions, %+v", len(o.began), o.status())
+			}
+			o.pending.Store(false)
+			got, want := o.complete(1), []string{`default-0 "\x00"-"\xff"`}
+			if time.Sleep(time.Minute); !slices.Equal(got, want) || len(o.began) > 0 {
+				t.Errorf("%s compacts %s and %d more, want %s", command, got, len(o.began), want)
+			}
+		})
+	}
 }

@@ -143,7 +143,7 @@ func (a *applier) add(e *raftpb.Entry, confState []byte, ev *event.Event) error 
 		return nil
 	}
 	a.noteChanges(ev)
-	a.noteDeleted(ev)
+	a.noteDeleted(ev, len(e.Data))
 	a.replicated.noteEvent(ev.Mutations, a.opts.Cut)
 	a.countChanges(ev, e.Index)
 	return a.apply.Event(pos, ev)

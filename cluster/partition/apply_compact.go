@@ -18,8 +18,9 @@ type compaction struct {
 	// The replica's goroutine owns these.
 	deleted []deletedRange // by the pending write
 	dropped []engine.Range // rows of indexes, by the same
-	// flushDue says that the memtable holds a deleted range, which slows all reads until a flush.
+	// flushDue says that the memtable holds a deleted range. The Compactor sees only rows in files.
 	flushDue bool
+	flushdb  flushdbWatch
 }
 
 type deletedRange struct{ start, end []byte }
@@ -33,11 +34,12 @@ func (c *compaction) interrupt() {
 	}
 }
 
-// noteDeleted remembers the ranges that an event deletes, unless they are the whole partition.
-func (a *applier) noteDeleted(ev *event.Event) {
+// noteDeleted remembers the ranges that an event of so many bytes deletes.
+func (a *applier) noteDeleted(ev *event.Event, size int) {
 	if a.opts.Compactor == nil || a.logOnly {
 		return
 	}
+	a.compaction.flushdb.note(ev, size)
 	for i := range ev.Mutations {
 		if m := &ev.Mutations[i]; m.Op == event.OpRange && len(m.Key)+len(m.Value) > 0 {
 			a.compaction.deleted = append(a.compaction.deleted, deletedRange{bytes.Clone(m.Key), bytes.Clone(m.Value)})
@@ -62,6 +64,13 @@ func (a *applier) tellDeleted() {
 		a.opts.Compactor.OnLitter(rows)
 	}
 	a.compaction.deleted, a.compaction.dropped = nil, nil
+}
+
+// tellFlushed reports all keys as deleted once a FLUSHDB is over, and the elements of its keys are removed.
+func (a *applier) tellFlushed() {
+	if !a.store.CleanDue() && a.compaction.flushdb.takeEnded() {
+		a.opts.Compactor.OnRangeDeleted(nil, nil)
+	}
 }
 
 // Pieces cuts ranges of the store's rows into pieces of about size bytes. It returns none if the

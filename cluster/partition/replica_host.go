@@ -56,8 +56,8 @@ type Cursors interface {
 
 // Compactor reclaims the space of deleted rows. Its methods may keep their arguments, and must not block.
 type Compactor interface {
-	// OnRangeDeleted is called after the replica has deleted the keys in [start, end), unless those
-	// were all keys. An empty end is after all keys.
+	// OnRangeDeleted is called after the replica has deleted the keys in [start, end). An empty end
+	// is after all keys. For FLUSHDB the call comes some seconds later, and only on a quiet partition.
 	OnRangeDeleted(start, end []byte)
 	// OnLitter gets rows of a secondary index, many of which are deleted. Any goroutine may call it.
 	OnLitter(rows engine.Range)

@@ -161,6 +161,7 @@ func (r *Replica) tick() error {
 	}
 	r.tendRankings(now)
 	r.tendCache(now)
+	r.tellFlushed()
 	r.activity.top.Age(now)
 	r.snapshots.tidy(now)
 	r.snapshots.tidyRest(now)

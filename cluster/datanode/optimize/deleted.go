@@ -24,11 +24,22 @@ const (
 	leastBytes = 1 << 20
 )
 
+// errPending says that ranges have to wait, because a compaction wouldn't free their space or isn't needed for it.
+var errPending = errors.New("the engine hasn't finished a deletion")
+
 // keyRange is the keys in [start, end). An empty end is after all keys.
 type keyRange struct{ start, end []byte }
 
 // reaches reports whether the range ends at or after key.
 func (r keyRange) reaches(key []byte) bool { return len(r.end) == 0 || bytes.Compare(r.end, key) >= 0 }
+
+// rows returns the range's rows. Those of all keys include the indexes, which aren't in the order of the keys.
+func (r keyRange) rows() []engine.Range {
+	if len(r.start)+len(r.end) == 0 {
+		return store.AllRows()
+	}
+	return store.KeyRows(r.start, r.end)
+}
 
 // deleted holds the deleted ranges of one replica that wait for their compaction.
 type deleted struct {
@@ -141,14 +152,14 @@ func (o *Optimizer) reclaimPartition(node context.Context, name string) {
 
 	err := o.compactDeleted(ctx, name, due)
 	stopped := errors.Is(err, context.Canceled)
-	if err != nil && !stopped && !errors.Is(err, partition.ErrClosed) {
+	if err != nil && !stopped && !errors.Is(err, errPending) && !errors.Is(err, partition.ErrClosed) {
 		o.opts.Logger.Warn("the space of deleted keys isn't free yet", "partition", name, "error", err)
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.mu.reclaiming = 0
 	switch {
-	case stopped:
+	case stopped, errors.Is(err, errPending):
 		o.noteLocked(name, gatherTime, due)
 	case errors.Is(err, errNoRoom):
 		o.noteLocked(name, roomWait, due)
@@ -163,9 +174,13 @@ func (o *Optimizer) compactDeleted(ctx context.Context, name string, due *delete
 	if err := o.compactLitter(ctx, r, due.litter); err != nil {
 		return err
 	}
+	due.litter = nil // it isn't compacted again if the ranges have to wait
+	if m, _ := r.EngineMetrics(); m.DeletionPending && len(due.ranges) > 0 {
+		return errPending
+	}
 	var rows []engine.Range
 	for _, keys := range due.ranges {
-		rows = append(rows, store.KeyRows(keys.start, keys.end)...)
+		rows = append(rows, keys.rows()...)
 	}
 	pieces, err := r.Pieces(rows, pieceBytes)
 	if err != nil {

@@ -2,7 +2,8 @@
 //
 // Two kinds of work exist. A job is an operator's request for some rows of some replicas (job.go).
 // It takes one replica at a time. The other kind begins by itself: after a range of keys is deleted,
-// each replica compacts that range, so that the space comes back (deleted.go).
+// each replica compacts that range, to free the space that its engine couldn't drop as whole files
+// (deleted.go).
 //
 // RocksDB's compaction threads serve all stores of a node. One long compaction would hold up those
 // that writes depend on. So both kinds of work are cut into pieces.
