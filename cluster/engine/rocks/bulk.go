@@ -37,7 +37,7 @@ type bulkLoader struct {
 	e *Engine
 
 	// layers is nil except during a load. It is stored under both locks.
-	layers atomic.Pointer[layer.Stack]
+	layers atomic.Pointer[heldStack]
 	// viewing is held shared while a view is opened. Take it after mu.
 	viewing sync.RWMutex
 
@@ -47,8 +47,9 @@ type bulkLoader struct {
 		changed  sync.Cond
 		filling  *layer.Builder // nil except during a load
 		sealed   layer.Stack
-		ingested int  // layers since the engine was opened
-		ending   bool // the load ends as soon as no layer is sealed
+		holds    []*layerHold // of the sealed layers, and then of the one that is being filled
+		ingested int          // layers since the engine was opened
+		ending   bool         // the load ends as soon as no layer is sealed
 		pause    *time.Timer
 		abort    context.CancelFunc
 	}
@@ -63,20 +64,23 @@ func newBulkLoader(e *Engine) *bulkLoader {
 // stack returns the layers. RocksDB has all other batches that were written before the call.
 func (l *bulkLoader) stack() layer.Stack {
 	if s := l.layers.Load(); s != nil {
-		return *s
+		return s.Stack
 	}
 	return nil
 }
 
 // view calls open, which takes a snapshot or an iterator of RocksDB, and returns the layers to show
-// on top of that.
-func (l *bulkLoader) view(open func()) layer.Stack {
+// on top of that. The caller releases them.
+func (l *bulkLoader) view(open func()) heldStack {
 	// Without the lock, further batches could be written and ingested between both steps. The view
 	// would have their new keys, under the older state row of its layers.
 	l.viewing.RLock()
 	defer l.viewing.RUnlock()
 	open()
-	return l.stack()
+	if s := l.layers.Load(); s != nil {
+		return s.hold()
+	}
+	return heldStack{}
 }
 
 // write adds a batch to a load, and begins one for a marked batch. If it returns false and no error,
@@ -131,7 +135,8 @@ func (l *bulkLoader) beginLocked() error {
 		return err
 	}
 	ctx, abort := context.WithCancel(context.Background())
-	l.mu.filling, l.mu.ending, l.mu.abort = layer.NewBuilder(), false, abort
+	l.mu.ending, l.mu.abort = false, abort
+	l.beginLayerLocked()
 	l.mu.pause = time.AfterFunc(bulkPause, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -142,11 +147,15 @@ func (l *bulkLoader) beginLocked() error {
 	return nil
 }
 
+func (l *bulkLoader) beginLayerLocked() {
+	l.mu.filling, l.mu.holds = layer.NewBuilder(), append(l.mu.holds, newLayerHold(l.e.shared))
+}
+
 // showLocked gives readers the current layers.
 func (l *bulkLoader) showLocked() {
-	var shown *layer.Stack
+	var shown *heldStack
 	if l.mu.filling != nil {
-		shown = new(append(slices.Clone(l.mu.sealed), l.mu.filling.Layer()))
+		shown = &heldStack{append(slices.Clone(l.mu.sealed), l.mu.filling.Layer()), l.mu.holds}
 	}
 	l.viewing.Lock()
 	defer l.viewing.Unlock()
@@ -154,7 +163,8 @@ func (l *bulkLoader) showLocked() {
 }
 
 func (l *bulkLoader) sealLocked() {
-	l.mu.sealed, l.mu.filling = append(l.mu.sealed, l.mu.filling.Layer()), layer.NewBuilder()
+	l.mu.sealed = append(l.mu.sealed, l.mu.filling.Layer())
+	l.beginLayerLocked()
 	l.showLocked()
 	l.mu.changed.Broadcast()
 }
@@ -239,10 +249,11 @@ func (l *bulkLoader) ingestOldestLocked(ctx context.Context, ends familyEnds) er
 	if err != nil {
 		return l.e.fail("ingest into", err)
 	}
-	l.mu.sealed = slices.Delete(l.mu.sealed, 0, 1)
+	hold := l.mu.holds[0]
+	l.mu.sealed, l.mu.holds = slices.Delete(l.mu.sealed, 0, 1), l.mu.holds[1:] // views share the holds' array
 	l.mu.ingested++
-	l.e.shared.layered.Add(-int64(oldest.Bytes()))
 	l.showLocked()
+	hold.retire(oldest.Bytes())
 	l.mu.changed.Broadcast()
 	if !goesOn {
 		l.endLocked()
@@ -267,14 +278,15 @@ func (l *bulkLoader) dropLocked() {
 	if l.mu.filling == nil {
 		return
 	}
-	for _, dropped := range append(l.mu.sealed, l.mu.filling.Layer()) {
-		l.e.shared.layered.Add(-int64(dropped.Bytes()))
-	}
+	dropped, holds := append(l.mu.sealed, l.mu.filling.Layer()), l.mu.holds
 	l.e.shared.loads.Add(-1)
 	l.mu.pause.Stop()
 	l.mu.abort()
-	l.mu.filling, l.mu.sealed = nil, nil
+	l.mu.filling, l.mu.sealed, l.mu.holds = nil, nil, nil
 	l.showLocked()
+	for i, hold := range holds {
+		hold.retire(dropped[i].Bytes())
+	}
 }
 
 // close forgets the batches that RocksDB doesn't have. No other call may be running.

@@ -67,6 +67,10 @@ func (e *Engine) takesLayers(loads int64) bool {
 	if e.sizesItself && uint64(e.layerBytes(loads)) < e.fileBytes.Load()/4 {
 		return false
 	}
+	// A snapshot keeps layers, but no memtable. So further snapshots then cost no further memory.
+	if uint64(e.shared.retired.Load()) >= e.shared.options.MemtableBytes {
+		return false
+	}
 	// Files that overlap others stay in level 0. RocksDB would hold up writes for that, but no ingestion.
 	return e.filesAt(0) < usualFiles
 }

@@ -50,7 +50,8 @@ func TrimMalloc() { C.malloc_trim(0) }
 // Use returns the memory that all databases use, in the parts that Within reads.
 func (s *Shared) Use() memory.Parts {
 	use := memory.Parts{
-		BlockCache: int64(s.BlockCacheBytes()), Memtables: int64(s.MemtableBytes()), Tables: s.tables.Load(),
+		BlockCache: int64(s.BlockCacheBytes()), Tables: s.tables.Load(),
+		Memtables: int64(s.MemtableBytes()) + s.retired.Load(),
 	}
 	for size := range pileSizes {
 		use.Gathered += s.piles[size].Load() * int64(pileSizes[size].bytes)

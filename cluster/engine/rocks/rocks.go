@@ -214,7 +214,7 @@ func (e *Engine) NewIterator(lower, upper []byte) (engine.Iterator, error) {
 	if weight := e.shared.latency.sample(); weight > 0 {
 		s := newSnapshot(e)
 		defer s.Close()
-		return s.layers.Over(newLoadingIterator(s, lower, upper, weight), lower, upper), nil
+		return s.layers.over(newLoadingIterator(s, lower, upper, weight), lower, upper), nil
 	}
 	return e.iterateNow(lower, upper, C.zankv_blocking), nil
 }
@@ -223,7 +223,8 @@ func (e *Engine) NewIterator(lower, upper []byte) (engine.Iterator, error) {
 func (e *Engine) iterateNow(lower, upper []byte, way C.int) engine.Iterator {
 	var it engine.Iterator
 	layers := e.bulk.view(func() { it = newIterator(e, nil, lower, upper, way) })
-	return layers.Over(it, lower, upper)
+	defer layers.release()
+	return layers.over(it, lower, upper)
 }
 
 // NewSnapshot implements engine.Engine.

@@ -75,6 +75,7 @@ type Shared struct {
 	piles   [len(pileSizes)]atomic.Int64 // in use (gather.go)
 	loads   atomic.Int64                 // bulk loads (bulk.go)
 	layered atomic.Int64                 // bytes in their layers
+	retired atomic.Int64                 // bytes in layers that only views keep (bulk_hold.go)
 
 	// A read that passes both gates passes misses first.
 	misses, reads gate

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"github.com/zankv/zankv/cluster/engine"
-	"github.com/zankv/zankv/cluster/engine/layer"
 )
 
 // snapshot reads one state of an engine. It returns ErrClosed once it is closed, and if the engine
@@ -19,7 +18,8 @@ type snapshot struct {
 	// reads hold it, so that a concurrent Close can't free memory that they use
 	life        sync.RWMutex
 	c           *C.rocksdb_snapshot_t
-	layers      layer.Stack // on top of c
+	layers      heldStack // on top of c
+	layered     bool      // layers wasn't empty; read without the lock
 	options     readOptions
 	open, sweep bool
 	// users counts the snapshot while it is open, and its loadingIterators. The last one frees c.
@@ -32,7 +32,7 @@ func newSnapshot(e *Engine) *snapshot {
 	e.views.Add(1)
 	s := &snapshot{engine: e, open: true, unusable: engine.ErrClosed}
 	s.layers = e.bulk.view(func() { s.c = C.rocksdb_create_snapshot(e.c) })
-	s.options = newReadOptions(s.c)
+	s.options, s.layered = newReadOptions(s.c), len(s.layers.Stack) > 0
 	s.users.Store(1)
 	return s
 }
@@ -41,7 +41,7 @@ func (s *snapshot) Get(dst, key []byte) ([]byte, bool, error) { return s.get(s.o
 
 // Pack implements engine.Packer.
 func (s *snapshot) Pack(dst, prefix []byte) ([]byte, bool, error) {
-	if len(s.layers) > 0 {
+	if s.layered {
 		return engine.Pack(struct{ engine.Reader }{s}, dst, prefix) // without this method, so by an iterator
 	}
 	options := s.options
@@ -67,7 +67,7 @@ func (s *snapshot) NewIterator(lower, upper []byte) (engine.Iterator, error) {
 	if !s.open {
 		return nil, s.unusable
 	}
-	return s.layers.Over(s.iterateBelowLayers(lower, upper), lower, upper), nil
+	return s.layers.over(s.iterateBelowLayers(lower, upper), lower, upper), nil
 }
 
 func (s *snapshot) iterateBelowLayers(lower, upper []byte) engine.Iterator {
@@ -90,6 +90,8 @@ func (s *snapshot) Close() {
 		return
 	}
 	s.open = false
+	s.layers.release()
+	s.layers = heldStack{} // the caller may keep the closed snapshot
 	s.options.destroy()
 	s.release()
 	s.engine.views.Add(-1)
