@@ -14,14 +14,15 @@ import (
 // Every flushed file has the partition's state row, so it overlaps all keys up to its last one, and
 // compactions rewrite even rows that came in order. A bulk load therefore passes the memtable by. Its
 // batches fill a layer in memory. A full layer is sealed, and ingested as table files that overlap
-// nothing (table.go).
+// nothing (table.go). No compaction merges such files. So a layer that a pause or a flush has sealed early goes
+// into the memtable, unless it is large or follows a large one.
 //
 // RocksDB has a prefix of the batches at every moment:
 //
-//  1. The memtable is flushed before the first layer is ingested.
+//  1. The memtable is flushed before a layer is ingested, unless the layer before was ingested too.
 //  2. While a load lasts, all batches go into its layers, whether they are marked or not.
-//  3. Layers are ingested one after the other, each as a whole.
-//  4. The load's last rows enter the memtable only after all sealed layers were ingested.
+//  3. Layers are ingested or inserted one after the other, each as a whole.
+//  4. The load's last rows enter the memtable only after RocksDB has all sealed layers.
 //
 // Readers see the layers on top of RocksDB, and never wait for an ingestion.
 
@@ -44,14 +45,14 @@ type bulkLoader struct {
 	running sync.WaitGroup // the goroutine that ingests
 	mu      struct {
 		sync.Mutex
-		changed  sync.Cond
-		filling  *layer.Builder // nil except during a load
-		sealed   layer.Stack
-		holds    []*layerHold // of the sealed layers, and then of the one that is being filled
-		ingested int          // layers since the engine was opened
-		ending   bool         // the load ends as soon as no layer is sealed
-		pause    *time.Timer
-		abort    context.CancelFunc
+		changed sync.Cond
+		filling *layer.Builder // nil except during a load
+		sealed  layer.Stack
+		holds   []*layerHold // of the sealed layers, and then of the one that is being filled
+		stored  int          // sealed layers that RocksDB has got since the engine was opened
+		ending  bool         // the load ends as soon as no layer is sealed
+		pause   *time.Timer
+		abort   context.CancelFunc
 	}
 }
 
@@ -212,24 +213,23 @@ func (l *bulkLoader) flush() error {
 	if l.mu.filling != nil && l.mu.filling.Bytes() > 0 {
 		l.sealLocked()
 	}
-	last := l.mu.ingested + len(l.mu.sealed)
-	return l.awaitLocked(func() bool { return l.mu.ingested >= last })
+	last := l.mu.stored + len(l.mu.sealed)
+	return l.awaitLocked(func() bool { return l.mu.stored >= last })
 }
 
-// run ingests the layers of one load.
+// run gives RocksDB the layers of one load.
 func (l *bulkLoader) run(ctx context.Context) {
-	// A layer in a file would be durable before the older rows in the memtable.
-	err := l.e.flushMemtables()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	defer l.mu.changed.Broadcast()
-	ends := familyEnds{}
+	var err error
+	sink := layerSink{e: l.e, ends: familyEnds{}}
 	for err == nil && ctx.Err() == nil {
 		switch {
 		case len(l.mu.sealed) > 0:
-			err = l.ingestOldestLocked(ctx, ends)
+			err = l.storeOldestLocked(ctx, &sink)
 		case l.mu.ending:
-			if l.insertLastLocked() == nil {
+			if sink.insert(l.mu.filling.Layer()) == nil {
 				l.dropLocked()
 			}
 			return
@@ -239,11 +239,11 @@ func (l *bulkLoader) run(ctx context.Context) {
 	}
 }
 
-// ingestOldestLocked releases the lock while it works.
-func (l *bulkLoader) ingestOldestLocked(ctx context.Context, ends familyEnds) error {
+// storeOldestLocked releases the lock while it works.
+func (l *bulkLoader) storeOldestLocked(ctx context.Context, sink *layerSink) error {
 	oldest := l.mu.sealed[0]
 	l.mu.Unlock()
-	err := l.e.ingest(ctx, oldest, ends)
+	err := sink.store(ctx, oldest)
 	goesOn := l.e.takesLayers(l.e.shared.loads.Load())
 	l.mu.Lock()
 	if err != nil {
@@ -251,7 +251,7 @@ func (l *bulkLoader) ingestOldestLocked(ctx context.Context, ends familyEnds) er
 	}
 	hold := l.mu.holds[0]
 	l.mu.sealed, l.mu.holds = slices.Delete(l.mu.sealed, 0, 1), l.mu.holds[1:] // views share the holds' array
-	l.mu.ingested++
+	l.mu.stored++
 	l.showLocked()
 	hold.retire(oldest.Bytes())
 	l.mu.changed.Broadcast()
@@ -259,18 +259,6 @@ func (l *bulkLoader) ingestOldestLocked(ctx context.Context, ends familyEnds) er
 		l.endLocked()
 	}
 	return nil
-}
-
-// insertLastLocked writes the layer that is being filled into the memtable, as one batch.
-func (l *bulkLoader) insertLastLocked() error {
-	var b engine.Batch
-	for c := range l.mu.filling.Layer().All() {
-		addChange(&b, c)
-	}
-	if b.Count() == 0 {
-		return nil
-	}
-	return l.e.insert(&b)
 }
 
 // dropLocked forgets a load and its layers.

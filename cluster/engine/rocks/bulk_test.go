@@ -79,8 +79,8 @@ func TestBulkLoadOverlapsNothing(t *testing.T) {
 			last += uint64(f.Size)
 		}
 	}
-	if e.bulk.mu.ingested < 3 || last < all*9/10 {
-		t.Errorf("after %d layers, the last level has %d of %d bytes", e.bulk.mu.ingested, last, all)
+	if e.bulk.mu.stored < 3 || last < all*9/10 {
+		t.Errorf("after %d layers, the last level has %d of %d bytes", e.bulk.mu.stored, last, all)
 	}
 	if passed := (&upkeep{Shared: s}).Written(); passed < all*9/10 {
 		t.Errorf("%d of %d bytes have passed the rate limiter", passed, all)
@@ -119,7 +119,7 @@ func TestViewsDuringABulkLoad(t *testing.T) {
 
 // The batches after the last marked one stay behind it, and the load's memory is given back.
 func TestBulkLoadEnds(t *testing.T) {
-	for _, batches := range []int{1, 20} { // the last layer is inserted, or ingested
+	for _, batches := range []int{1, 20, 100} { // the last layer is left over, sealed and inserted, or ingested
 		testkit.Bubble(t, func(t *testing.T) {
 			s := sharedWithin(t, SharedOptions{})
 			e := openForLoad(t, s, 4<<20)
@@ -145,10 +145,10 @@ func TestBulkLoadEnds(t *testing.T) {
 // A layer that overlaps nothing in the memtable still becomes durable only after it.
 func TestBulkLoadFollowsTheMemtable(t *testing.T) {
 	s := sharedWithin(t, SharedOptions{})
-	e := openForLoad(t, s, 1<<20)
+	e := openForLoad(t, s, 64<<10)
 	var earlier engine.Batch
 	earlier.Put(loadedKey(0x20, 0), nil)
-	check(t, errors.Join(e.Write(&earlier), e.Write(loadBatch(0)), e.bulk.flush(), e.Close()))
+	check(t, errors.Join(e.Write(&earlier), e.Write(loadBatch(0)), e.Write(loadBatch(0)), e.bulk.flush(), e.Close()))
 	e, err := Open(e.dir, s, Options{})
 	check(t, err)
 	defer e.Close()
@@ -185,18 +185,17 @@ func TestBulkLoadYieldsToCompactions(t *testing.T) {
 	e := openForLoad(t, sharedWithin(t, SharedOptions{}), 64<<10)
 	check(t, e.db.SetOptions([]string{"disable_auto_compactions"}, []string{"true"}))
 	for range 2 * usualFiles {
-		check(t, e.Write(loadBatch(0)))
-		check(t, e.Flush())
+		check(t, errors.Join(e.Write(loadBatch(0)), e.Write(loadBatch(0)), e.Flush()))
 	}
-	if e.bulk.mu.ingested > usualFiles || e.bulk.stack() != nil {
-		t.Errorf("%d layers were ingested, and level 0 has %d files", e.bulk.mu.ingested, e.filesAt(0))
+	if e.bulk.mu.stored > usualFiles || e.bulk.stack() != nil {
+		t.Errorf("%d layers were ingested, and level 0 has %d files", e.bulk.mu.stored, e.filesAt(0))
 	}
 }
 
 // After a failed ingestion nothing more is written, and readers still see all batches.
 func TestFailedIngestionIsFinal(t *testing.T) {
-	e := openForLoad(t, sharedWithin(t, SharedOptions{}), 1<<20)
-	check(t, e.Write(loadBatch(0)))
+	e := openForLoad(t, sharedWithin(t, SharedOptions{}), 64<<10)
+	check(t, errors.Join(e.Write(loadBatch(0)), e.Write(loadBatch(0)))) // enough for files
 	// The third file can't be created.
 	check(t, os.MkdirAll(filepath.Join(e.dir, unfinishedTable+"2", "in the way"), 0o700))
 	failed := e.Flush()
@@ -215,7 +214,7 @@ func TestFailedIngestionIsFinal(t *testing.T) {
 func TestTableBytesDuringABulkLoad(t *testing.T) {
 	const rows = 20_000
 	s := sharedWithin(t, SharedOptions{TableBytes: 32 << 10})
-	e := openForLoad(t, s, 0)
+	e := openForLoad(t, s, 2<<20)
 	var use []int64
 	for file := range 3 {
 		var b engine.Batch
@@ -233,5 +232,89 @@ func TestTableBytesDuringABulkLoad(t *testing.T) {
 	value, _, err := e.Get(nil, loadedKey(0x10, 3*rows-1))
 	if use[0] < rows || use[2] > use[0]*3/2 || err != nil || !bytes.Equal(value, []byte("value")) {
 		t.Errorf("bytes of indexes and filters after each file: %v; the last row: %q, %v", use, value, err)
+	}
+}
+
+// Bursts that fill no file pass through the memtable, whether a pause or a flush ends them.
+func TestBurstsLeaveFewFiles(t *testing.T) {
+	const bursts, batches = 12, 4
+	for _, flushes := range []bool{false, true} {
+		e := openForLoad(t, sharedWithin(t, SharedOptions{}), 1<<20)
+		for burst := range bursts {
+			for n := range batches {
+				check(t, e.Write(loadBatch(burst*batches+n)))
+			}
+			if flushes {
+				check(t, e.Flush())
+			} else {
+				check(t, e.bulk.finish())
+			}
+		}
+		// Up to three files wait in level 0, and each family has one below.
+		testkit.Eventually(t, "the files are merged", func() bool { return len(e.db.GetLiveFilesMetaData()) <= 3+3 })
+		if rows, err := countFamily(e, 0x12); rows != bursts*batches*loadedRows || err != nil {
+			t.Errorf("%d rows, %v", rows, err)
+		}
+	}
+}
+
+// A small layer in the memtable becomes durable before the large one after it, although they don't overlap.
+func TestIngestionFollowsAnInsertedLayer(t *testing.T) {
+	s := sharedWithin(t, SharedOptions{})
+	e := openForLoad(t, s, 64<<10)
+	large := func(n int) error {
+		return errors.Join(e.Write(loadBatch(n)), e.Write(loadBatch(n+1)), e.bulk.flush())
+	}
+	check(t, large(0))
+	for row := range 2 { // the first one is ingested
+		var b engine.Batch
+		b.Put(loadedKey(0x20, row), nil)
+		check(t, errors.Join(e.Write(&b), e.bulk.flush()))
+	}
+	check(t, errors.Join(large(2), e.Close()))
+	if rows, err := countFamily(openWithin(t, s, e.dir), 0x20); rows != 2 || err != nil {
+		t.Errorf("got %d rows, want 2: %v", rows, err)
+	}
+}
+
+// Each reader keeps the layers of its moment. Their memory is counted and bounded, and loads go on when it is free.
+func TestReadersKeepFewLayers(t *testing.T) {
+	const budget, readers, batches = 1 << 20, 40, 4
+	for name, open := range map[string]func(*Engine) func(){
+		"snapshot": func(e *Engine) func() { return e.NewSnapshot().Close },
+		"iterator": func(e *Engine) func() {
+			snap := e.NewSnapshot()
+			defer snap.Close()
+			it, err := snap.NewIterator(nil, nil)
+			check(t, err)
+			return it.Close
+		},
+	} {
+		s := sharedWithin(t, SharedOptions{MemtableBytes: budget})
+		e := openForLoad(t, s, 1<<20)
+		var ends []func()
+		shown := 0 // readers that have got layers
+		for reader := range readers {
+			for n := range batches {
+				check(t, e.Write(loadBatch(reader*batches+n)))
+			}
+			if ends = append(ends, open(e)); e.bulk.stack() != nil {
+				shown++
+			}
+		}
+		check(t, e.bulk.finish())
+		// The load goes on until it has retired the budget. It may have five more layers of half that size then.
+		kept := s.retired.Load()
+		if kept < budget || kept > 5*budget || shown > readers/2 || s.Use().Memtables < kept {
+			t.Errorf("%d readers with a %s keep %d bytes, and %d count", shown, name, kept, s.Use().Memtables)
+		}
+		for _, end := range ends {
+			end()
+		}
+		// Whether a load begins depends on level 0 too.
+		check(t, e.Compact(t.Context(), engine.Range{Lower: []byte{0}, Upper: []byte{0xff}}))
+		if check(t, e.Write(loadBatch(0))); s.retired.Load() != 0 || e.bulk.stack() == nil {
+			t.Errorf("after each %s is closed: %d bytes, and %d loads", name, s.retired.Load(), s.loads.Load())
+		}
 	}
 }
