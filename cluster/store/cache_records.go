@@ -43,6 +43,7 @@ func appendRecordKey(dst []byte, epoch uint64, prefix []byte) []byte {
 func (s *Store) ClientSnapshot() *Snapshot {
 	moment, epoch := s.moment.Load(), s.recordEpoch.Load()
 	n := s.Snapshot()
+	n.client = true
 	n.moment, n.epoch = moment&^1, epoch // it may lack a commit that is under way
 	return n
 }

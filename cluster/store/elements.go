@@ -129,7 +129,7 @@ func (n *Snapshot) Elements(key []byte, m *event.Meta, in Range, visit func(sub 
 			return err
 		}
 	}
-	return walk(n.reader, lower, upper, in.Reverse, in.Skip, func(row, value []byte) (bool, error) {
+	return n.walk(lower, upper, in.Reverse, in.Skip, func(row, value []byte) (bool, error) {
 		return each(row[len(prefix):], value)
 	})
 }
@@ -149,7 +149,7 @@ func (n *Snapshot) Scores(key []byte, m *event.Meta, in ScoreRange, visit func(s
 	if rows := n.ranked(prefix); rows != nil {
 		return visitRanks(rows, prefix, lower, upper, in.Reverse, in.Skip, each)
 	}
-	return walk(n.reader, lower, upper, in.Reverse, in.Skip, func(row, _ []byte) (bool, error) {
+	return n.walk(lower, upper, in.Reverse, in.Skip, func(row, _ []byte) (bool, error) {
 		return each(row[len(prefix):])
 	})
 }

@@ -19,6 +19,7 @@ type Snapshot struct {
 	touched []byte // see TouchMeta
 	// A ClientSnapshot includes all commits up to moment, and uses the cache unless epoch is 0.
 	moment, epoch uint64
+	client        bool
 	// applied is read when it is needed.
 	applied struct {
 		once  sync.Once
