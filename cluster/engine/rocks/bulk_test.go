@@ -20,6 +20,9 @@ import (
 
 const loadedRows = 50
 
+// tinyMemtable makes a layer so small that one batch of a load is enough for files.
+const tinyMemtable = 32 << 10
+
 var stateKey = []byte("\x01state")
 
 func loadedKey(family byte, row int) []byte { return fmt.Appendf([]byte{family}, "%08d", row) }
@@ -145,10 +148,10 @@ func TestBulkLoadEnds(t *testing.T) {
 // A layer that overlaps nothing in the memtable still becomes durable only after it.
 func TestBulkLoadFollowsTheMemtable(t *testing.T) {
 	s := sharedWithin(t, SharedOptions{})
-	e := openForLoad(t, s, 64<<10)
+	e := openForLoad(t, s, tinyMemtable)
 	var earlier engine.Batch
 	earlier.Put(loadedKey(0x20, 0), nil)
-	check(t, errors.Join(e.Write(&earlier), e.Write(loadBatch(0)), e.Write(loadBatch(0)), e.bulk.flush(), e.Close()))
+	check(t, errors.Join(e.Write(&earlier), e.Write(loadBatch(0)), e.bulk.flush(), e.Close()))
 	e, err := Open(e.dir, s, Options{})
 	check(t, err)
 	defer e.Close()
@@ -182,10 +185,11 @@ func TestBulkLoadsShareTheBudget(t *testing.T) {
 
 // RocksDB doesn't hold up an ingestion for its compactions. So a load that fills level 0 has to end.
 func TestBulkLoadYieldsToCompactions(t *testing.T) {
-	e := openForLoad(t, sharedWithin(t, SharedOptions{}), 64<<10)
+	e := openForLoad(t, sharedWithin(t, SharedOptions{}), tinyMemtable)
 	check(t, e.db.SetOptions([]string{"disable_auto_compactions"}, []string{"true"}))
 	for range 2 * usualFiles {
-		check(t, errors.Join(e.Write(loadBatch(0)), e.Write(loadBatch(0)), e.Flush()))
+		check(t, e.Write(loadBatch(0)))
+		check(t, e.Flush())
 	}
 	if e.bulk.mu.stored > usualFiles || e.bulk.stack() != nil {
 		t.Errorf("%d layers were ingested, and level 0 has %d files", e.bulk.mu.stored, e.filesAt(0))
@@ -194,8 +198,8 @@ func TestBulkLoadYieldsToCompactions(t *testing.T) {
 
 // After a failed ingestion nothing more is written, and readers still see all batches.
 func TestFailedIngestionIsFinal(t *testing.T) {
-	e := openForLoad(t, sharedWithin(t, SharedOptions{}), 64<<10)
-	check(t, errors.Join(e.Write(loadBatch(0)), e.Write(loadBatch(0)))) // enough for files
+	e := openForLoad(t, sharedWithin(t, SharedOptions{}), tinyMemtable)
+	check(t, e.Write(loadBatch(0)))
 	// The third file can't be created.
 	check(t, os.MkdirAll(filepath.Join(e.dir, unfinishedTable+"2", "in the way"), 0o700))
 	failed := e.Flush()

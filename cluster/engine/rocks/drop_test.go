@@ -152,7 +152,7 @@ func TestDropWaitsForOlderSnapshots(t *testing.T) {
 
 // Rows that were written after the deletion stay, although their file lies between two dead ones.
 func TestDropKeepsNewerFiles(t *testing.T) {
-	e := openForLoad(t, sharedWithin(t, SharedOptions{}), 64<<10)
+	e := openForLoad(t, sharedWithin(t, SharedOptions{}), tinyMemtable)
 	putFile(t, e, 0, loadedRows)
 	putFile(t, e, 9*loadedRows, 10*loadedRows)
 	older := e.NewSnapshot()
@@ -160,13 +160,13 @@ func TestDropKeepsNewerFiles(t *testing.T) {
 	deleteRows(t, e, engine.Range{Lower: loadedKey(droppedFamily, 0), Upper: loadedKey(droppedFamily, loadedRows)})
 	check(t, e.Flush()) // a file with both deletions would cover the gap, and keep the new rows in level 0
 	deleteRows(t, e, engine.Range{Lower: loadedKey(droppedFamily, 9*loadedRows), Upper: []byte{droppedFamily + 1}})
-	check(t, errors.Join(e.Write(loadBatch(4)), e.Write(loadBatch(5)), e.Flush()))
+	check(t, errors.Join(e.Write(loadBatch(4)), e.Flush()))
 	if files := e.filesAt(levelCount - 1); files < 3 {
 		t.Fatalf("the last level has %d files, so none with the new rows", files)
 	}
 	older.Close()
 	awaitDrop(t, e)
-	wantRows(t, e, 2*loadedRows)
+	wantRows(t, e, loadedRows)
 }
 
 // A backup may last for hours. A store that takes writes meanwhile gets its compactions back.
