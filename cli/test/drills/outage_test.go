@@ -86,13 +86,14 @@ func (d *drill) stray(old *cluster) bool {
 	pass(20 * time.Millisecond)
 	n := d.counter()
 	value, err := old.clients[n.db].Incr(d.ctx, n.key).Result()
-	// Nodes that have lost each other close their older connections unread, so the application connects again.
-	if errors.Is(err, io.EOF) {
-		d.connect(old)
-		value, err = old.clients[n.db].Incr(d.ctx, n.key).Result()
-	}
 	// A node that has lacked its quorum for long holds no command. The first one after the election counts.
-	for began := time.Now(); strings.Contains(fmt.Sprint(err), "has no leader") && time.Since(began) < standStill; {
+	// Until it has heard from the other nodes again, it also closes its connections unread.
+	for began := time.Now(); time.Since(began) < standStill; {
+		if errors.Is(err, io.EOF) {
+			d.connect(old)
+		} else if !strings.Contains(fmt.Sprint(err), "has no leader") {
+			break
+		}
 		pass(5 * time.Millisecond)
 		value, err = old.clients[n.db].Incr(d.ctx, n.key).Result()
 	}
