@@ -52,9 +52,10 @@ func (k *keeper) zero(s *spare) error {
 }
 
 // A bulk load brings bulkBytes within bulkWindow, in frames of at least bulkFrame bytes. It is over
-// when it hasn't done so for bulkLasts.
+// when it hasn't done so for bulkLasts. Fifty clients with pipelines of 16 make frames of up to 140 KiB. They wait for
+// each sync, so they need the zeros.
 const (
-	bulkFrame, bulkBytes  = 64 << 10, 2 << 20
+	bulkFrame, bulkBytes  = 256 << 10, 2 << 20
 	bulkWindow, bulkLasts = 200 * time.Millisecond, time.Second
 )
 

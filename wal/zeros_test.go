@@ -30,6 +30,9 @@ func TestBulkLoadNeedsNoZeros(t *testing.T) {
 		if write(256<<10, 100*time.Millisecond) {
 			t.Error("slow appends have left a segment raw")
 		}
+		if write(140<<10, 10*time.Millisecond) {
+			t.Error("the appends of pipelining clients have left a segment raw")
+		}
 		if !write(256<<10, 10*time.Millisecond) {
 			t.Error("a bulk load has waited for zeros")
 		}
