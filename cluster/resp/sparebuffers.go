@@ -4,7 +4,6 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/zankv/zankv/cdc/base/checked"
 	"github.com/zankv/zankv/cdc/base/secure"
 	"github.com/zankv/zankv/cluster/command"
 )
@@ -76,7 +75,7 @@ func (c *conn) fixedBytes() int64 {
 		n += tlsBytes
 	}
 	if c.session.checksums.Load() {
-		n += checked.BufferBytes
+		n += checkedBuffer
 	}
 	return n
 }

@@ -67,8 +67,8 @@ type Conn struct {
 // NewReader returns the buffer for a connection. The two ends may agree on checksums through it.
 func NewReader(conn net.Conn) *bufio.Reader { return bufio.NewReaderSize(conn, BufferBytes) }
 
-// New returns a connection whose next bytes in both directions are records. in is from NewReader. log, unless nil,
-// gets a warning about damage.
+// New returns a connection whose next bytes in both directions are records. in is from NewReader, or larger.
+// log, unless nil, gets a warning about damage.
 func New(conn net.Conn, in *bufio.Reader, log *slog.Logger) *Conn {
 	return &Conn{Conn: conn, in: in, log: log}
 }
