@@ -57,14 +57,14 @@ type Node struct {
 	// The parts, in the order in which Open makes them.
 	table      *replicas.Table
 	known      *metacache.Cache
-	knownFeeds *feedcache.Cache   // nil without a registry of changefeeds
-	links      *linkhold.Registry // likewise
+	knownFeeds *feedcache.Cache // nil without a registry of changefeeds
 	auth       *auth.Guard
 	rejoin     *lifecycle.Rejoin
 	space      *disk.Space
 	latency    *disk.Latency
 	fitness    *fitness.Meter
 	clocks     *monitor.Clocks
+	links      *linkhold.Registry // nil like knownFeeds
 	feeds      *feeds.Service
 	roles      *georep.Roles
 	users      *auth.Users

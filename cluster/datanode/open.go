@@ -79,11 +79,7 @@ func (n *Node) openMetadata() (err error) {
 	}
 	if o.Changefeeds.Registry != nil {
 		n.knownFeeds = feedcache.Open(o.Changefeeds.Registry, o.DataDir, o.Logger)
-		n.links = linkhold.New(linkhold.Options{
-			Registry: n.knownFeeds, Meta: n.known, Table: n.table, Address: o.grpcAddress(), Dial: o.dialOptions(),
-			Logger: o.Logger,
-		})
-		o.Changefeeds.Registry = n.links
+		o.Changefeeds.Registry = n.knownFeeds
 	}
 	n.audit, err = audit.Open(cmp.Or(o.AuditFile, filepath.Join(o.DataDir, "audit.log")), o.Logger.Error)
 	n.known.Audit, n.known.FirstTLS = n.audit, o.TLSMode
@@ -150,6 +146,15 @@ func (n *Node) openRaft() (err error) {
 func (n *Node) openStreams() (err error) {
 	o := &n.opts
 	o.Panics = cmp.Or(o.Panics, panics.Default(o.Logger))
+	var stopLinks func(context.Context, string, uint32) error
+	if n.knownFeeds != nil {
+		// It asks the partitions' leaders, so it needs the gate's Dial, which speaks TLS.
+		n.links = linkhold.New(linkhold.Options{
+			Registry: n.knownFeeds, Meta: n.known, Table: n.table, Address: o.grpcAddress(), Dial: o.dialOptions(),
+			Logger: o.Logger,
+		})
+		o.Changefeeds.Registry, stopLinks = n.links, n.links.Stop
+	}
 	n.feeds, err = feeds.New(feeds.Options{
 		ClusterID: o.ClusterID, DataDir: o.DataDir, Address: o.grpcAddress(), LogOnly: o.SyncRole != nil,
 		Meta: n.known, Table: n.table, Space: n.space, Latency: n.latency, Guard: o.Guard, Dial: o.dialOptions(),
@@ -168,10 +173,6 @@ func (n *Node) openStreams() (err error) {
 		ID: n.id, ClusterID: o.ClusterID, Meta: n.known, Table: n.table, Peers: n.peers, Clock: n.clocks.Wall,
 		Limits: &o.Limits, Roles: n.roles, SyncerOnly: o.SyncerOnly,
 		Logger: o.Logger, Panics: o.Panics, ScriptHost: replicaHost{n}.scriptHost, Creating: semaphore.NewWeighted(1),
-	}
-	var stopLinks func(context.Context, string, uint32) error
-	if n.links != nil {
-		stopLinks = n.links.Stop
 	}
 	n.clusters = georep.NewClusters(georep.Options{
 		ID: n.id, ClusterID: o.ClusterID, Address: o.grpcAddress(), Meta: n.known, Table: n.table, Raft: n.raft,
