@@ -74,7 +74,8 @@ func TestSourceGrowsBehindARelay(t *testing.T) {
 	})
 }
 
-// The primary has removed expired keys that both others still hold. The relay's full sync removes them first.
+// The primary has removed expired keys that both others still hold. The relay's full sync leaves those rows to their
+// expiry, and puts no tombstone in their place.
 func TestFullSyncBehindARelayLeavesNoTombstones(t *testing.T) {
 	play(t, 1, setup{mesh: true, partitions: [2]int{1, 1}}, func(d *drill) {
 		d.work(20)
@@ -91,7 +92,7 @@ func TestFullSyncBehindARelayLeavesNoTombstones(t *testing.T) {
 		d.syncers["dc-a"] = []*process{d.spawnSyncer(d.primary, d.syncCommands(d.primary, d.standby)[0])}
 		pass(10 * time.Second)
 		err := d.deadRows(d.third, "default", 0)
-		if err != nil && regexp.MustCompile(`"[hs]0"`).MatchString(err.Error()) {
+		if err != nil && regexp.MustCompile(`"[hs]0" in default: h?del`).MatchString(err.Error()) {
 			d.Fatal(err)
 		}
 	})

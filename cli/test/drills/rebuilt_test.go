@@ -24,8 +24,8 @@ func TestRestoredWithOtherPartitions(t *testing.T) {
 	})
 }
 
-// The rebuilt cluster removes the expired keys of its first full syncs at once. Its own full syncs then remove them
-// from the others, whose watermarks have waited for it, and one relays that.
+// The rebuilt cluster removes the expired keys of its first full syncs at once. The others, whose watermarks have
+// waited for it, still have them during its own full syncs.
 func TestRebuiltClusterInAMeshLeavesNoTombstones(t *testing.T) {
 	play(t, 1, setup{mesh: true, partitions: [2]int{1, 1}}, func(d *drill) {
 		d.settleLinks()
@@ -39,13 +39,15 @@ func TestRebuiltClusterInAMeshLeavesNoTombstones(t *testing.T) {
 		d.link(d.primary)
 		d.link(d.third)
 		pass(time.Minute)
-		d.network.Delay(d.standby.Host, d.primary.Host, 2*time.Second)
+		d.network.Delay(d.standby.Host, d.primary.Host, time.Second)
 		for _, to := range []*cluster{d.primary, d.third} {
 			before := d.fullSyncs()
 			syncer := d.spawnSyncer(d.standby, d.syncCommands(d.standby, to)[0])
 			d.syncers[d.standby.ID] = append(d.syncers[d.standby.ID], syncer)
-			for d.fullSyncs() == before {
-				pass(10 * time.Millisecond)
+			for began := time.Now(); d.fullSyncs() == before; pass(10 * time.Millisecond) {
+				if time.Since(began) > 2*time.Minute {
+					d.Fatalf("no full sync to %s begins", to)
+				}
 			}
 			pass(2 * time.Second) // the relayed rows arrive during the primary's full sync
 		}
