@@ -2,7 +2,6 @@ package diff
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"math"
 	"slices"
@@ -44,7 +43,6 @@ const (
 type Recheck struct {
 	sides [2]*contents.Live
 	logs  [2][]place
-	scope contents.Scope
 	// unequal has the keys that were unequal when they were compared last, and since when they haven't
 	// changed.
 	unequal  map[string]time.Time
@@ -186,10 +184,6 @@ func (c *Recheck) look(ctx context.Context, begin bool) (ends [2][]place, err er
 	for i := range places {
 		for _, p := range places[i] {
 			ends[i] = append(ends[i], placeOf(p))
-			c.scope.Watermark = max(c.scope.Watermark, p.Watermark)
-			if !p.Replicates {
-				c.scope.Watermark = math.MaxInt64 // it keeps no tombstones
-			}
 		}
 		if begin {
 			c.logs[i] = ends[i]
@@ -235,19 +229,13 @@ func (c *Recheck) limit() error {
 		"over %d keys of %s and %s differ, or their changes are on their way", maxUnequal, c.sides[0].Cluster(), c.sides[1].Cluster())
 }
 
-// states reads keys on both sides with the same watermark. A side whose own one has passed it
-// refuses, and both are read again.
+// states reads keys on both sides, without their tombstones. Otherwise a side would refuse whenever its watermark has
+// risen, and clients would wait for further round trips. A change that is still on its way shows in the log later.
 func (c *Recheck) states(ctx context.Context, keys [][]byte) (states [2][]contents.State, err error) {
-	for {
-		c.scope.Wall = time.Now().Add(margin).UnixMilli()
-		err = c.both(ctx, func(ctx context.Context, i int) (err error) {
-			states[i], err = c.sides[i].States(ctx, c.scope, keys, 0)
-			return err
-		})
-		passed, ok := errors.AsType[*contents.WatermarkError](err)
-		if !ok {
-			return states, err
-		}
-		c.scope.Watermark = max(c.scope.Watermark, passed.Own)
-	}
+	scope := contents.Scope{Watermark: math.MaxInt64, Wall: time.Now().Add(margin).UnixMilli()}
+	err = c.both(ctx, func(ctx context.Context, i int) (err error) {
+		states[i], err = c.sides[i].States(ctx, scope, keys, 0)
+		return err
+	})
+	return states, err
 }
