@@ -159,7 +159,7 @@ func (n *Node) openStreams() (err error) {
 		ClusterID: o.ClusterID, DataDir: o.DataDir, Address: o.grpcAddress(), LogOnly: o.SyncRole != nil,
 		Meta: n.known, Table: n.table, Space: n.space, Latency: n.latency, Guard: o.Guard, Dial: o.dialOptions(),
 		Changefeeds: o.Changefeeds, MemoryBytes: o.Memory.Changefeeds, Logger: o.Logger,
-		Sessions: n.auth.Sessions(), IsOperator: n.auth.IsOperator,
+		Sessions: n.auth.Sessions(o.Changefeeds.Registry), IsOperator: n.auth.IsOperator,
 		MayUse: n.auth.MayUse, Holder: n.auth.Holder, Fitness: n.fitness,
 		CutOff: func(namespace string, number uint32) bool { return n.front.Contact().Lost(namespace, int(number)) },
 	})

@@ -109,7 +109,7 @@ func (g *Guard) MayUse(ctx context.Context, namespace string) error {
 func (g *Guard) IsOperator(ctx context.Context) bool { return g.Rules.OfCall(ctx).Has(access.Operate) }
 
 // Sessions returns the registry for processes outside the cluster.
-func (g *Guard) Sessions() changefeed.Registry { return sessionRegistry{g.o.Registry, g} }
+func (g *Guard) Sessions(r changefeed.Registry) changefeed.Registry { return sessionRegistry{r, g} }
 
 // sessionRegistry is the registry behind the sessions of processes outside the cluster. Its methods get
 // a session's context.
