@@ -9,6 +9,8 @@ LDFLAGS := -X github.com/zankv/zankv/cli/internal/program.commit=$(COMMIT)
 FUZZTIME ?= 10s
 
 export PATH := $(shell deployments/toolchain/go/install.sh --path)
+# The go command fetches the patch release that go.mod names. Some distributions and images turn that off.
+export GOTOOLCHAIN ?= auto
 
 # Where the compiler finds RocksDB, and programs find it when they start. `make deps` installs it there. These are gcc's own variables, because with
 # Go's (CGO_CFLAGS, CGO_LDFLAGS) all that depends on the net package would be built anew for each other place.

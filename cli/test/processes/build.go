@@ -91,7 +91,7 @@ func binariesDir(root string) string {
 
 // goBuild locks dir while it builds, so that the tests of several packages don't link the same
 // programs, and none runs a program that is half written.
-func goBuild(root, dir string, args []string) error {
+func goBuild(root, dir string, args []string, env ...string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func goBuild(root, dir string, args []string) error {
 		return err
 	}
 	cmd := exec.Command("go", append([]string{"build", "-ldflags=-w", "-o", dir + "/"}, args...)...)
-	cmd.Dir, cmd.Stderr = root, os.Stderr
+	cmd.Dir, cmd.Env, cmd.Stderr = root, append(os.Environ(), env...), os.Stderr
 	return cmd.Run()
 }
 

@@ -32,7 +32,8 @@ func BuildRelease(commit string) (Binaries, error) {
 	// With -trimpath, the build cache doesn't depend on the name of the temporary directory.
 	dir := filepath.Join(binariesDir(root), commit)
 	args := []string{"-trimpath", "-buildvcs=false", "./cli/zankv", "./cli/zankv-cdc", "./cli/zankv-repair"}
-	if err := goBuild(sources, dir, args); err != nil {
+	// Releases up to 1.5.0 name Lua's archive to the linker in a form that Go 1.26.12 refuses by default.
+	if err := goBuild(sources, dir, args, `CGO_LDFLAGS_ALLOW=-l:liblua5\.1\.a`); err != nil {
 		return Binaries{}, fmt.Errorf("processes: go build of commit %s: %w", commit, err)
 	}
 	all := BinariesIn(dir)

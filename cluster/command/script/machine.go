@@ -1,7 +1,7 @@
 package script
 
 /*
-#cgo LDFLAGS: -l:liblua5.1.a -lm -Wl,--wrap=luaS_newlstr
+#cgo LDFLAGS: -Wl,-Bstatic -llua5.1 -Wl,-Bdynamic -lm -Wl,--wrap=luaS_newlstr
 #include "run.h"
 */
 import "C"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Installs Go, at the version that requirements.txt pins, into a cache outside the tree, if this machine has none or one that is
-# older than go.mod asks for.
+# Installs a go command into a cache outside the tree, if this machine has none. Its only job is to fetch the
+# toolchain that go.mod names. Releases before 1.21 can't do that, so they count as none.
 #
 #   deployments/toolchain/go/install.sh           install if it is needed and the cache lacks it
 #   deployments/toolchain/go/install.sh --needed  exit 0 if there is something to install
@@ -15,8 +15,7 @@ home=$cache/go-$(sha256sum < "$here/requirements.txt" | cut -c1-12)
 
 needed() {
   [ ! -d "$home" ] || return 1
-  local least have
-  least=$(sed -n 's/^go //p' "$here/../../../go.mod")
+  local have least=1.21
   have=$(cd / && GOTOOLCHAIN=local go env GOVERSION 2> /dev/null) || return 0
   [ "$(printf '%s\n' "$least" "${have#go}" | sort -V | head -n 1)" != "$least" ]
 }

@@ -14,6 +14,7 @@ set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cache=${ZANKV_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/zankv}
 PATH=$("$here/../go/install.sh" --path)
+export GOTOOLCHAIN=${GOTOOLCHAIN:-auto}
 bindings=$(sed -n 's|^\s*github.com/linxGnu/grocksdb ||p' "$here/../../../go.mod")
 layout=1 # of the folder: a change of it installs anew, too
 digest=$( (cat "$here/pom.xml" "$here/libraries.sha256"; echo "$bindings $layout") | sha256sum | cut -c1-12)
@@ -59,7 +60,7 @@ case ${1:-} in
   --home) printf '%s\n' "$home" ;;
   --env)
     [ -d "$home" ] || install
-    printf 'export PATH="%s"\n' "$PATH"
+    printf 'export PATH="%s" GOTOOLCHAIN="%s"\n' "$PATH" "$GOTOOLCHAIN"
     printf 'export C_INCLUDE_PATH="%s/include" LIBRARY_PATH="%s/lib" LD_RUN_PATH="%s/lib"\n' "$home" "$home" "$home"
     ;;
   '') [ -d "$home" ] || install ;;
