@@ -163,7 +163,7 @@ func (r *Replica) tick() error {
 	r.tendCache(now)
 	r.tellFlushed()
 	r.activity.top.Age(now)
-	r.snapshots.tidy(now)
+	r.snapshots.tidy(now, r.store.State().Keys)
 	r.snapshots.tidyRest(now)
 	return r.retainer.retain(now)
 }

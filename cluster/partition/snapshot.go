@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -51,7 +52,7 @@ type snapshots struct {
 	number     int
 	making     bool
 	current    *checkpoint
-	old        []*checkpoint // retired, but still being sent
+	old        []*checkpoint // retired, and not yet removed
 }
 
 // checkpoint is one copy of the state. Its position and configuration are read from the copy
@@ -60,6 +61,7 @@ type checkpoint struct {
 	meta    raftpb.SnapshotMetadata
 	dir     string
 	logOnly string // folder of the copy without keys, "" if there is none
+	keys    int64
 	refs    int
 	used    time.Time
 }
@@ -126,7 +128,7 @@ func (s *snapshots) checkpoint(dir string) (*checkpoint, error) {
 	if err != nil {
 		return nil, errors.Join(err, c.remove())
 	}
-	c.meta.Index, c.meta.Term = state.Applied.Index, state.Applied.Term
+	c.meta.Index, c.meta.Term, c.keys = state.Applied.Index, state.Applied.Term, state.Keys
 	return c, c.meta.ConfState.Unmarshal(state.ConfState)
 }
 
@@ -182,33 +184,29 @@ func (s *snapshots) copyLogOnly(from engine.Reader, dir string) error {
 	return to.Close()
 }
 
-// retire takes the current checkpoint out of use, and removes all retired ones that aren't being
-// sent. The caller holds the lock.
+// retire takes the current checkpoint out of use, and leaves its removal to tidy. The caller holds the lock.
 func (s *snapshots) retire() {
 	if s.current != nil {
 		s.old = append(s.old, s.current)
 		s.current = nil
 	}
-	kept := s.old[:0]
-	for _, c := range s.old {
-		if c.refs > 0 {
-			kept = append(kept, c)
-			continue
-		}
-		_ = c.remove() // the next start removes leftovers
-	}
-	clear(s.old[len(kept):])
-	s.old = kept
 }
 
-// tidy retires a checkpoint that hasn't been used for snapshotIdle.
-func (s *snapshots) tidy(now time.Time) {
+// tidy removes the checkpoints that aren't needed, given the store's number of keys.
+func (s *snapshots) tidy(now time.Time, keys int64) {
 	s.Lock()
 	defer s.Unlock()
-	if c := s.current; c != nil && (c.refs > 0 || now.Sub(c.used) <= snapshotIdle) {
-		return
+	// After a FLUSHDB, the checkpoint's links alone keep the old files. A new snapshot costs little then.
+	if c := s.current; c != nil && c.refs == 0 && (now.Sub(c.used) > snapshotIdle || 10*keys < c.keys) {
+		s.retire()
 	}
-	s.retire()
+	s.old = slices.DeleteFunc(s.old, func(c *checkpoint) bool {
+		if c.refs == 0 {
+			// Freeing gigabytes takes seconds. Clients wait for this goroutine, and the raft loop for the lock.
+			s.tasks.Go(func() { _ = c.remove() }) // the next start removes leftovers
+		}
+		return c.refs == 0
+	})
 }
 
 // pinned returns the index after which the log must be kept for a follower that gets the

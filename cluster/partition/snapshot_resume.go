@@ -45,7 +45,7 @@ func (s *snapshots) tidyRest(now time.Time) {
 	s.lastRest = now
 	path := restDir(s.opts.Dir)
 	if info, err := os.Stat(path); err == nil && time.Since(info.ModTime()) > restIdle {
-		dropRest(s.opts.Dir)
+		s.tasks.Go(func() { dropRest(s.opts.Dir) })
 	}
 }
 

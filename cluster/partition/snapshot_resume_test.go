@@ -25,12 +25,14 @@ func TestRestOfASnapshot(t *testing.T) {
 	}
 	s, now := &snapshots{wiring: &wiring{opts: Options{Dir: dir}}}, time.Now()
 	s.tidyRest(now)
+	s.tasks.Wait()
 	if _, err := os.Stat(restDir(dir)); err != nil {
 		t.Error(err)
 	}
 	old := now.Add(-restIdle - time.Second)
 	must(t, os.Chtimes(restDir(dir), old, old))
 	s.tidyRest(now.Add(time.Minute))
+	s.tasks.Wait()
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 {
 		t.Errorf("%v is left (%v), want the store", entries, err)
 	}

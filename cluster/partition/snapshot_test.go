@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
@@ -64,6 +65,28 @@ func (c *cluster) behind(r *rand.Rand) *member {
 func seeded(t *testing.T) *rand.Rand {
 	seed := testkit.Seed(t)
 	return rand.New(rand.NewPCG(seed, 0))
+}
+
+// A checkpoint is kept for further followers, but must not keep the space of flushed keys.
+func TestFlushRemovesTheCheckpoint(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		c.isolate(c.behind(seeded(t)), false)
+		c.equal()
+		checkpointsAfter := func(command ...string) []string {
+			c.do(command...)
+			time.Sleep(snapshotIdle / 10)
+			dirs, err := filepath.Glob(filepath.Join(c.leader().dir, "default-0", outPrefix+"*"))
+			must(t, err)
+			return dirs
+		}
+		if kept := checkpointsAfter("del", "k1", "k2"); len(kept) != 1 {
+			t.Fatalf("after DEL: got the checkpoints %q, want one", kept)
+		}
+		if kept := checkpointsAfter("flushdb"); len(kept) != 0 {
+			t.Errorf("after FLUSHDB: got the checkpoints %q, want none", kept)
+		}
+	})
 }
 
 func TestFellBehindTheLog(t *testing.T) {
