@@ -8,10 +8,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zankv/zankv/cli/test/processes"
 )
 
 // The commit of the last release, and what its programs print as their version.
-const lastRelease, lastVersion = "80bfb793", ` 1\.4\.0\b`
+const lastRelease, lastVersion = "a9453a7a", ` 1\.5\.0\+a9453a7a\b`
 
 // releasedPackage builds the .deb of the last release, and returns its directory.
 func releasedPackage(t *testing.T) string {
@@ -20,7 +22,8 @@ func releasedPackage(t *testing.T) string {
 		sources := t.TempDir()
 		run(t, "git", "-C", source(t, "."), "archive", "--output", sources+"/all.tar", lastRelease)
 		run(t, "tar", "-C", sources, "-xf", sources+"/all.tar")
-		run(t, "make", "-C", sources, "dist", "DIST="+sources+"/dist", "QUICK=1")
+		run(t, "env", processes.ReleaseEnv,
+			"make", "-C", sources, "dist", "DIST="+sources+"/dist", "QUICK=1", "COMMIT="+lastRelease)
 		must(t, os.MkdirAll(filepath.Dir(dir), 0o755))
 		run(t, "mv", "-T", sources+"/dist", dir)
 	}

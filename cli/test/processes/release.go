@@ -8,6 +8,10 @@ import (
 	"github.com/zankv/zankv/cdc/base/testkit"
 )
 
+// ReleaseEnv is a variable for building earlier releases. Up to 1.5.0, they name Lua's archive to the
+// linker in a form that Go 1.26.12 refuses by default.
+const ReleaseEnv = `CGO_LDFLAGS_ALLOW=-l:liblua5\.1\.a`
+
 // BuildRelease returns zankv, zankv-cdc and zankv-repair of an earlier commit. It needs a clone with
 // that commit in its history. The programs stay beside those of Build, so only the first call links
 // them.
@@ -32,8 +36,7 @@ func BuildRelease(commit string) (Binaries, error) {
 	// With -trimpath, the build cache doesn't depend on the name of the temporary directory.
 	dir := filepath.Join(binariesDir(root), commit)
 	args := []string{"-trimpath", "-buildvcs=false", "./cli/zankv", "./cli/zankv-cdc", "./cli/zankv-repair"}
-	// Releases up to 1.5.0 name Lua's archive to the linker in a form that Go 1.26.12 refuses by default.
-	if err := goBuild(sources, dir, args, `CGO_LDFLAGS_ALLOW=-l:liblua5\.1\.a`); err != nil {
+	if err := goBuild(sources, dir, args, ReleaseEnv); err != nil {
 		return Binaries{}, fmt.Errorf("processes: go build of commit %s: %w", commit, err)
 	}
 	all := BinariesIn(dir)

@@ -17,9 +17,9 @@
 //
 // fullSamples says which databases the backup and the archive cover, and which users the cluster has.
 //
-// TestRecentReleases and TestMixedVersions build releases 1.1.0 to 1.4.0 from the git history, and switch
+// TestRecentReleases and TestMixedVersions build releases 1.1.0 to 1.5.0 from the git history, and switch
 // between clusters with programs of those and of the current version. TestGrownTopics continues Kafka topics that
-// 1.2.0 has grown. TestForwardingBetweenReleases mixes nodes of 1.4.0 and of the current version in one cluster.
+// 1.2.0 has grown. TestForwardingBetweenReleases mixes nodes of 1.4.0 or 1.5.0 with current ones in one cluster.
 //
 //zankv:test system first norace
 package released

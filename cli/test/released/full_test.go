@@ -31,6 +31,7 @@ var fullSamples = map[string]fullSample{
 	"ebaa7733": sampleWithUserAndIndex,
 	"a6834077": sampleWithUserAndIndex,
 	"f15a155c": sampleWithUserAndIndex,
+	"031f3de3": sampleWithUserAndIndex,
 }
 
 var sampleWithUserAndIndex = fullSample{

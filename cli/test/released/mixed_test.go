@@ -14,8 +14,6 @@ import (
 )
 
 const (
-	// lastRelease is 1.4.0.
-	lastRelease = "80bfb793"
 	// patchlessRelease is 1.3.0, the last whose plans repair only whole keys.
 	patchlessRelease = "179140d0"
 	// plainLogRelease is 1.2.0, the last without summaries and side files in its log. Its topics always grow with
@@ -66,7 +64,7 @@ func TestRecentReleases(t *testing.T) {
 	current, err := processes.Build(false)
 	must(t, err)
 	for version, commit := range map[string]string{
-		"1.4.0": lastRelease, "1.3.0": patchlessRelease, "1.2.0": plainLogRelease,
+		"1.5.0": messagelessRelease, "1.4.0": receiptlessRelease, "1.3.0": patchlessRelease, "1.2.0": plainLogRelease,
 	} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
