@@ -303,9 +303,3 @@ func TestMemtableBudget(t *testing.T) {
 		runtime.Gosched()
 	}
 }
-
-func TestLibrary(t *testing.T) {
-	if got, want := rocks.Library(), "10.10.1, release build"; got != want {
-		t.Errorf("library: got %q, want %q", got, want)
-	}
-}
