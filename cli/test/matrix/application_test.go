@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -234,15 +233,13 @@ func TestApplicationMatrix(t *testing.T) {
 	}
 }
 
+// The manual lists the paths that carry something beside the keys, and no other paths.
 func TestManualShowsWhatIsCarried(t *testing.T) {
-	root, err := testkit.Root()
-	must(t, err)
-	page, err := os.ReadFile(filepath.Join(root, "deployments/manual/coverage.md"))
-	must(t, err)
+	want := map[string]string{}
 	for _, m := range moves {
-		row := fmt.Sprintf("\n| %s | %s |", m.name, cmp.Or(strings.Join(m.carries, "; "), "nothing"))
-		if !strings.Contains(strings.ReplaceAll(string(page), "`", ""), row) {
-			t.Errorf("coverage.md lacks the row%s", row)
+		if len(m.carries) > 0 {
+			want[m.name] = strings.Join(m.carries, "; ")
 		}
 	}
+	checkManual(t, "| path | carries |", want)
 }

@@ -1,8 +1,7 @@
 package matrix
 
 import (
-	"cmp"
-	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,7 +25,7 @@ type path struct {
 	shares bool
 	// continues says that the path goes on by itself when its source grows.
 	continues bool
-	// keysOnly says that the path is the change stream, whose lines are about keys. It warns of libraries.
+	// keysOnly says that the path is the change stream, whose records are about keys. It warns of libraries.
 	keysOnly bool
 	// noIndexes says that the path is Redis's replication, which leaves the definitions of indexes out.
 	noIndexes bool
@@ -135,16 +134,9 @@ func TestMatrixIsComplete(t *testing.T) {
 	}
 }
 
-// The manual has a line for each path, which names the kinds that it refuses or leaves out, and no others.
+// The manual lists the paths that refuse or leave out a kind, with those kinds, and no other paths.
 func TestManualShowsRefusals(t *testing.T) {
-	root, err := testkit.Root()
-	if err != nil {
-		t.Fatal(err)
-	}
-	page, err := os.ReadFile(filepath.Join(root, "deployments/manual/coverage.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	want := map[string]string{}
 	for _, p := range paths {
 		var refused []string
 		for _, k := range kinds {
@@ -152,15 +144,50 @@ func TestManualShowsRefusals(t *testing.T) {
 				refused = append(refused, k.name)
 			}
 		}
-		omitted := "nothing"
+		omitted := ""
 		if p.keysOnly {
 			omitted = "function libraries; indexes"
 		} else if p.noIndexes {
 			omitted = "indexes"
 		}
-		row := fmt.Sprintf("\n| %s | %s | %s |", p.name, cmp.Or(strings.Join(refused, "; "), "nothing"), omitted)
-		if !strings.Contains(strings.ReplaceAll(string(page), "`", ""), row) {
-			t.Errorf("coverage.md lacks a row that begins with%s", row)
+		if len(refused) > 0 || omitted != "" {
+			want[p.name] = strings.Join(refused, "; ") + " | " + omitted
 		}
+	}
+	checkManual(t, "| path | refuses | leaves out |", want)
+}
+
+// checkManual compares want with all tables in coverage.md that begin with header. want has each
+// path's further cells, joined by " | ". A row's first cell may name several paths.
+func checkManual(t *testing.T, header string, want map[string]string) {
+	t.Helper()
+	root, err := testkit.Root()
+	must(t, err)
+	page, err := os.ReadFile(filepath.Join(root, "deployments/manual/coverage.md"))
+	must(t, err)
+	missing := maps.Clone(want)
+	for paragraph := range strings.SplitSeq(strings.ReplaceAll(string(page), "`", ""), "\n\n") {
+		rows := strings.Split(strings.TrimSpace(paragraph), "\n")
+		if rows[0] != header {
+			continue
+		}
+		for _, row := range rows[2:] {
+			cells := strings.Split(strings.Trim(row, "|"), "|")
+			for i := range cells {
+				cells[i] = strings.TrimSpace(cells[i])
+			}
+			got := strings.Join(cells[1:], " | ")
+			for name := range strings.SplitSeq(cells[0], "; ") {
+				if expected, ok := missing[name]; !ok {
+					t.Errorf("coverage.md lists %q, which is unknown, repeated or no exception", name)
+				} else if got != expected {
+					t.Errorf("coverage.md has %q for %q, want %q", got, name, expected)
+				}
+				delete(missing, name)
+			}
+		}
+	}
+	for name, cells := range missing {
+		t.Errorf("coverage.md lacks the row | %s | %s |", name, cells)
 	}
 }

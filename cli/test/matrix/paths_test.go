@@ -1,6 +1,6 @@
 package matrix
 
-// paths are the columns of the matrix. deployments/manual/coverage.md has the same names.
+// paths are the columns of the matrix. deployments/manual/coverage.md names those with exceptions.
 var paths = []path{
 	{name: "a replica's snapshot", run: bySnapshot},
 	{name: "a growth", run: byGrowth},
