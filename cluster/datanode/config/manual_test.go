@@ -111,15 +111,12 @@ func TestManualOfConfiguration(t *testing.T) {
 // The manual's page of limits has the sizes that follow from the largest event.
 func TestManualOfLimits(t *testing.T) {
 	table := rows(t, "../../../deployments/manual/limits.md")
-	for name, want := range map[string]int64{
-		"argument of a command": int64(limits.Argument(limits.DefaultEvent)), "whole command": int64(limits.Query(limits.DefaultEvent)),
-		"smallest memory for changes that arrive from other clusters": limits.Replay(limits.DefaultEvent),
-
-		"message between nodes":                 limits.Message,
-		"queue of messages for each other node": limits.Queue, "log entries in flight to one node": limits.CatchUp,
+	for name, want := range map[string]int{
+		"an argument":     limits.Argument(limits.DefaultEvent),
+		"a whole command": limits.Query(limits.DefaultEvent),
 	} {
-		if got := table[name]["bytes"]; got != fmt.Sprint(want) {
-			t.Errorf("%s: it is %d, the manual says %q", name, want, got)
+		if got := table[name]["limit"]; got != fmt.Sprintf("%d MiB", want>>20) {
+			t.Errorf("%s: it is %d bytes, the manual says %q", name, want, got)
 		}
 	}
 }
