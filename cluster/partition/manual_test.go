@@ -11,6 +11,14 @@ import (
 	"github.com/zankv/zankv/conflict"
 )
 
+var rareConflicts = []string{
+	"| set, a member is added again | `SADD k x y` | `SREM k x` | `SREM k x`, `SADD k x` | x y | x y |",
+	"| string and a new list | | `SET k v` | `RPUSH k a` | a | a |",
+	"| bitmap and collection | | `SETBIT k 5000 1` | `HSET k f a` | f=a | f=a |",
+	"| a collection that is emptied again | | `SET k v` | `SADD k x`, `SREM k x` | no key | no key |",
+	"| a recreated list | `RPUSH k a` | `DEL k` | `DEL k`, `RPUSH k b` | b | b |",
+}
+
 // TestManual runs the table of concurrent writes in the manual, in both directions.
 func TestManual(t *testing.T) {
 	t.Parallel()
@@ -25,6 +33,7 @@ func TestManual(t *testing.T) {
 	if len(rows) < 20 {
 		t.Fatalf("%d rows", len(rows))
 	}
+	rows = append(rows, rareConflicts...)
 	for column, policy := range []conflict.Policy{conflict.PolicyDefault, conflict.PolicyElement} {
 		t.Run(fmt.Sprint("policy ", policy), func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
