@@ -49,7 +49,7 @@ type fetchWait struct {
 	trying   *changefeed.Error // shown in the meter
 }
 
-// turn waits for the reader's poll for as long as a route is trusted. After a failure it waits for the broker's word
+// turn waits for the reader's poll until the next lookup is due. After a failure it waits for the broker's word
 // instead. Otherwise a broker that lets each request time out would never use up the patience.
 func (w *fetchWait) turn(ctx context.Context, to leader) error {
 	if w.pending == nil || w.pending.leader != to {
@@ -65,7 +65,7 @@ func (w *fetchWait) turn(ctx context.Context, to leader) error {
 	}
 	var over, timeout <-chan time.Time
 	if !w.failed {
-		over, timeout = time.After(readersTrust), w.timeout
+		over, timeout = time.After(lookUpEvery), w.timeout
 	}
 	select {
 	case got := <-w.pending.answer:

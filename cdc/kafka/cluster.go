@@ -36,13 +36,16 @@ type cluster struct {
 	// disruptions counts broken connections, repeated writes and leader elections. Each way in which a broker loses
 	// records causes one of those.
 	disruptions atomic.Int64
+	// ctx ends with Close, which waits for running: the lookups in the background.
+	ctx     context.Context
+	cancel  context.CancelFunc
+	running sync.WaitGroup
 
 	mu struct {
 		sync.Mutex
 		idle    map[string][]*conn
 		slots   map[string]chan struct{} // a token for each running request, if atOnce is set
 		routers map[string]*router       // by topic
-		closed  bool
 	}
 }
 
@@ -57,16 +60,18 @@ func newCluster(c *Config) (*cluster, error) {
 	}
 	cl := &cluster{dialer: &dialer{network: firstNetwork(), tls: t, sasl: who}, brokers: brokers{bootstrap: c.Brokers}}
 	cl.mu.idle, cl.mu.slots, cl.mu.routers = map[string][]*conn{}, map[string]chan struct{}{}, map[string]*router{}
+	cl.ctx, cl.cancel = context.WithCancel(context.Background())
 	cl.poller = newPoller(cl)
 	return cl, nil
 }
 
-// Close ends the polls, and closes idle connections. Connections in use are closed after their request.
+// Close ends polls and lookups, and closes idle connections. Connections in use are closed after their request.
 func (cl *cluster) Close() error {
 	cl.poller.close()
+	defer cl.running.Wait()
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
-	cl.mu.closed = true
+	cl.cancel()
 	for _, conns := range cl.mu.idle {
 		for _, c := range conns {
 			c.Close()
@@ -233,7 +238,7 @@ func (cl *cluster) give(c *conn) {
 		conns[0].Close()
 		conns = slices.Delete(conns, 0, 1)
 	}
-	if cl.mu.closed {
+	if cl.ctx.Err() != nil {
 		c.Close()
 		return
 	}

@@ -9,12 +9,14 @@ import (
 )
 
 const (
-	// readersTrust is how long a route counts for a reader. A leader that was replaced without knowing it refuses no
+	// lookUpEvery is how often readers look their topic up. A leader that was replaced without knowing it refuses no
 	// fetch, so only lookups tell.
-	readersTrust = time.Second
+	lookUpEvery = time.Second
+	// readersTrust is how long a route counts for a reader.
+	readersTrust = 2 * lookUpEvery
 	// writersTrust is the same for a writer, which such a leader never acknowledges. Its lookups only keep the list of
 	// brokers fresh.
-	writersTrust = time.Minute
+	writersTrust = 2 * time.Minute
 )
 
 var errMoved = errors.New("the partition got another leader before the answer came")
@@ -23,7 +25,7 @@ var errMoved = errors.New("the partition got another leader before the answer ca
 type leaderCall struct {
 	cluster *cluster
 	place
-	// trust is how long a route counts while requests succeed.
+	// trust is how long a route counts while requests succeed. After half of it, the next lookup begins.
 	trust time.Duration
 	// vet, if set, returns an error for the route of another topic than the caller means. Requests name a topic only
 	// by its name. So vet also gets a route after the answer, and after a failure, which a new topic would explain.
@@ -57,10 +59,13 @@ func (c *leaderCall) run(ctx context.Context, do func(context.Context, leader) e
 	})
 }
 
-// find returns the leader according to a route from after since. See router.get.
+// find returns the leader according to a route from after since. See router.known.
 func (c *leaderCall) find(ctx context.Context, since time.Time, suspect string) (leader, error) {
 	router := c.cluster.router(c.topic)
-	r, err := router.get(ctx, since, suspect)
+	r, err := router.known(ctx, since, suspect)
+	if err == nil && time.Since(r.asked) >= c.trust/2 {
+		router.refresh(r.asked, suspect)
+	}
 	if err == nil && r.err == nil && c.partition >= r.partitions() { // the topic may have grown
 		r, err = router.get(ctx, time.Now(), suspect)
 	}
@@ -77,10 +82,10 @@ func (c *leaderCall) find(ctx context.Context, since time.Time, suspect string) 
 func (c *leaderCall) watched(ctx context.Context, to leader, do func(context.Context, leader) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	stopped := make(chan struct{})
-	watch := time.AfterFunc(2*readersTrust, func() {
+	watch := time.AfterFunc(2*lookUpEvery, func() {
 		defer close(stopped)
-		for waited := error(nil); waited == nil; waited = wait.For(ctx, readersTrust) {
-			if now, err := c.find(ctx, time.Now().Add(-readersTrust), to.addr); err == nil && now.addr != to.addr {
+		for waited := error(nil); waited == nil; waited = wait.For(ctx, lookUpEvery) {
+			if now, err := c.find(ctx, time.Now().Add(-lookUpEvery), to.addr); err == nil && now.addr != to.addr {
 				cancel(errMoved)
 			}
 		}

@@ -13,8 +13,9 @@ import (
 const spreadTime = 2 * time.Second
 
 // RawTopic is a topic with one id. Once the topic is deleted or recreated, all its readers and
-// writers fail with ErrNoTopic. They notice that at any error, and otherwise within a second. Its
-// methods may be called from any goroutine.
+// writers fail with ErrNoTopic. They notice that at any error, and otherwise within two seconds.
+// A broker that doesn't answer can add the timeout of a request. Its methods may be called from any
+// goroutine.
 type RawTopic struct {
 	client     *RawClient
 	name, id   string

@@ -16,6 +16,11 @@ const (
 	// epochsLast is how long a leader epoch that no broker confirms outranks lower ones. The brokers' metadata may have
 	// been restored from a copy.
 	epochsLast = time.Minute
+	// lookUpWait is how long a lookup may hold up requests whose leader is known.
+	lookUpWait = lookUpEvery / 2
+	// pickedTimeout bounds a lookup at a broker that was picked at random. If that one is silent, others must still
+	// tell in time that a leader is cut off. They get the whole requestTimeout, because all brokers may be slow.
+	pickedTimeout = dialTimeout
 )
 
 var (
@@ -97,16 +102,59 @@ type router struct {
 	cluster *cluster
 	topic   string
 	latest  atomic.Pointer[route]
+	// running is the lookup in the background, or nil. cluster.mu guards it.
+	running *backgroundLookup
 
 	asking   chan struct{} // holds a token during a lookup, and guards answered
 	answered *route        // the last route that came from a broker, or nil
+}
+
+// backgroundLookup has replaced its router's route when done is closed, unless the cluster was closed.
+type backgroundLookup struct {
+	began time.Time
+	done  chan struct{}
+}
+
+// known is get for a request to a leader. If the lookup is slow, it returns the last route instead: the lookup may
+// have gone to a silent broker that the request doesn't need.
+func (r *router) known(ctx context.Context, since time.Time, suspect string) (*route, error) {
+	if last := r.latest.Load(); last == nil || last.err != nil || last.asked.After(since) {
+		return r.get(ctx, since, suspect)
+	}
+	if running := r.refresh(since, suspect); running != nil {
+		select {
+		case <-running.done:
+		case <-time.After(lookUpWait - time.Since(running.began)):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return r.latest.Load(), nil
+}
+
+// refresh runs get in the background, unless it runs there already. It returns nil if the cluster is closed.
+func (r *router) refresh(since time.Time, suspect string) *backgroundLookup {
+	cl := r.cluster
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	if r.running == nil && cl.ctx.Err() == nil {
+		r.running = &backgroundLookup{began: time.Now(), done: make(chan struct{})}
+		cl.running.Go(func() {
+			_, _ = r.get(cl.ctx, since, suspect) // callers find the result in r.latest
+			cl.mu.Lock()
+			defer cl.mu.Unlock()
+			close(r.running.done)
+			r.running = nil
+		})
+	}
+	return r.running
 }
 
 // get returns a route that was asked for after since. A new lookup avoids the broker suspect, which may be "". The
 // error is ctx's; all others are in the route.
 func (r *router) get(ctx context.Context, since time.Time, suspect string) (*route, error) {
 	before := r.latest.Load()
-	if before != nil && before.asked.After(since) && (before.err == nil || time.Since(before.asked) < readersTrust) {
+	if before != nil && before.asked.After(since) && (before.err == nil || time.Since(before.asked) < lookUpEvery) {
 		return before, nil
 	}
 	select {
@@ -131,15 +179,23 @@ func (r *router) lookUp(ctx context.Context, suspect string) *route {
 	if suspect == "" && before != nil {
 		suspect = before.from
 	}
-	ask := func(addr string) error { return r.ask(ctx, addr, asked) }
-	if err := cl.tryEach(ctx, cl.brokers.besides(suspect), ask); err != nil {
+	picked := cl.brokers.besides(suspect)
+	ask := func(addr string) error {
+		if addr != picked {
+			return r.ask(ctx, addr, asked)
+		}
+		ctx, cancel := context.WithTimeout(ctx, pickedTimeout)
+		defer cancel()
+		return r.ask(ctx, addr, asked)
+	}
+	if err := cl.tryEach(ctx, picked, ask); err != nil {
 		return &route{asked: asked, err: err}
 	}
 	// Epochs don't reveal a stale answer if we know none, or only old ones. A broker that is cut off lists the others,
 	// but they don't list it. So a second answer is at least as good as the first, which stands if there is none.
 	if first := r.answered; !first.sameTopic(before) || asked.Sub(before.asked) > confirmAfter {
-		if witness := cl.brokers.besides(first.from); witness != "" {
-			_ = cl.try(ctx, witness, ask)
+		if picked = cl.brokers.besides(first.from); picked != "" {
+			_ = cl.try(ctx, picked, ask)
 		}
 	}
 	if elected, _ := r.answered.elections(before); elected {

@@ -45,6 +45,8 @@ type script struct {
 	stopped bool
 	// fetchDelay, if it isn't 0, is the whole answer to every Fetch request.
 	fetchDelay time.Duration
+	// describe, if it isn't nil, edits each answer to a Metadata request.
+	describe func(*metadata.Response)
 
 	mu       sync.Mutex
 	produced [][]byte
@@ -120,8 +122,12 @@ func (sc *script) answer(m protocol.Message, request []byte) protocol.Message {
 			{ApiKey: int16(protocol.Fetch), MinVersion: 8, MaxVersion: 8}, {ApiKey: int16(protocol.ListOffsets), MinVersion: 1, MaxVersion: 5},
 			{ApiKey: int16(protocol.Metadata), MinVersion: 4, MaxVersion: 8}}}
 	case *metadata.Request:
-		return &metadata.Response{Brokers: []metadata.ResponseBroker{{NodeID: 1, Host: "scripted", Port: 1}},
+		r := &metadata.Response{Brokers: []metadata.ResponseBroker{{NodeID: 1, Host: "scripted", Port: 1}},
 			Topics: []metadata.ResponseTopic{{Name: m.TopicNames[0], Partitions: []metadata.ResponsePartition{{LeaderID: 1}}}}}
+		if sc.describe != nil {
+			sc.describe(r)
+		}
+		return r
 	}
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
