@@ -17,10 +17,11 @@ import (
 // endpoint says where the requests for a bucket go.
 type endpoint struct {
 	url         *url.URL
-	given       bool   // by the user; otherwise the library picks Amazon's host for the region
+	given       bool   // by the user; otherwise the host follows from the region
 	region      string // "" if the server is asked
 	lookup      minio.BucketLookupType
-	restoreHost string // the host for hostTransport, or "" if the library's is right
+	correctHost bool   // the library may choose a wrong host
+	host        string // the given one, with the bucket's name unless that is in the path
 }
 
 func endpointOf(at Location) (endpoint, error) {
@@ -37,15 +38,26 @@ func endpointOf(at Location) (endpoint, error) {
 	if at.PathStyle != "" {
 		inPath, _ = strconv.ParseBool(at.PathStyle) // Parse has checked it
 	}
-	host := u.Host
-	if e.lookup = minio.BucketLookupPath; !inPath {
-		e.lookup, host = minio.BucketLookupDNS, at.Bucket+"."+host
+	if e.lookup, e.host = minio.BucketLookupPath, u.Host; !inPath {
+		e.lookup, e.host = minio.BucketLookupDNS, at.Bucket+"."+u.Host
 	}
 	// A directory bucket (S3 Express) has session keys that only the library knows.
-	if e.given && s3utils.IsAmazonEndpoint(*u) && !s3utils.IsS3ExpressBucket(at.Bucket) {
-		e.restoreHost = host
-	}
+	e.correctHost = s3utils.IsAmazonEndpoint(*u) && !s3utils.IsS3ExpressBucket(at.Bucket)
 	return e, nil
+}
+
+// hostFor returns the host of a request that the library has addressed to chosen.
+func (e endpoint) hostFor(chosen, region string) string {
+	if e.given {
+		return e.host
+	}
+	// The library sends the requests for each region that it doesn't know to us-east-1. A name that can't be a
+	// region stays there, because the answer names the bucket's region.
+	bucket, fallback := strings.CutSuffix(chosen, "s3.us-east-1.amazonaws.com")
+	if host := amazonHost("s3", region); fallback && host != "" {
+		return bucket + host
+	}
+	return chosen
 }
 
 // client returns a client that sends a request up to a number of times.
@@ -59,8 +71,8 @@ func (e endpoint) client(keys *credentials.Credentials, attempts int) (*minio.Co
 		Creds: keys, Transport: watchedTransport{connections}, Secure: secure, Region: e.region,
 		BucketLookup: e.lookup, MaxRetries: attempts,
 	}
-	if e.restoreHost != "" {
-		o.Transport = hostTransport{e.restoreHost, keys, o.Transport}
+	if e.correctHost {
+		o.Transport = hostTransport{e, keys, o.Transport}
 	}
 	c, err := minio.NewCore(e.url.Host, o)
 	if err == nil {
@@ -71,7 +83,7 @@ func (e endpoint) client(keys *credentials.Credentials, attempts int) (*minio.Co
 
 // unsignedContent reports whether the signature of an upload leaves the content to its MD5. Without TLS, the library
 // would sign each chunk. That sends some bytes for an empty content, and hostTransport can't sign chunks again.
-func (e endpoint) unsignedContent(size int64) bool { return size == 0 || e.restoreHost != "" }
+func (e endpoint) unsignedContent(size int64) bool { return size == 0 || e.given && e.correctHost }
 
 // wrongRegion explains an answer that names another region than that of the request. It returns "" for others.
 func (e endpoint) wrongRegion(answer *minio.ErrorResponse) string {
@@ -93,27 +105,28 @@ func (e endpoint) wrongRegion(answer *minio.ErrorResponse) string {
 	return ""
 }
 
-// hostTransport sends requests to the host that the user has given. The library replaces most of Amazon's hosts by
-// one from its table of regions, and has no option against that.
+// hostTransport sends requests to the endpoint's host. The library replaces most of Amazon's hosts by one from its
+// table of regions, and has no option against that.
 type hostTransport struct {
-	host string
+	to   endpoint
 	keys *credentials.Credentials
 	next http.RoundTripper
 }
 
 // RoundTrip implements http.RoundTripper.
 func (t hostTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.URL.Host == t.host {
+	// The signature has the region, even if the server has named it: Credential=KEY/DATE/REGION/s3/aws4_request.
+	scope, _, _ := strings.Cut(r.Header.Get("Authorization"), "/s3/aws4_request")
+	region := scope[strings.LastIndex(scope, "/")+1:]
+	host := t.to.hostFor(r.URL.Host, region)
+	if host == r.URL.Host {
 		return t.next.RoundTrip(r)
 	}
 	keys, err := t.keys.GetWithContext(nil)
 	if err != nil {
 		return nil, err
 	}
-	// The signature covers the host. The old one has the region: Credential=KEY/DATE/REGION/s3/aws4_request.
-	scope, _, _ := strings.Cut(r.Header.Get("Authorization"), "/s3/aws4_request")
-	region := scope[strings.LastIndex(scope, "/")+1:]
 	r = r.Clone(r.Context())
-	r.Host, r.URL.Host = t.host, t.host
+	r.Host, r.URL.Host = host, host // the signature covers it
 	return t.next.RoundTrip(signer.SignV4(*r, keys.AccessKeyID, keys.SecretAccessKey, keys.SessionToken, region))
 }

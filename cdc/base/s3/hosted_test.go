@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -82,5 +84,56 @@ func TestHostAndRegion(t *testing.T) {
 				t.Error(err)
 			}
 		})
+	}
+}
+
+func TestHostFollowsFromRegion(t *testing.T) {
+	token := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(token, []byte("token"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for region, domain := range map[string]string{
+		"us-east-1": "amazonaws.com", "eu-west-1": "amazonaws.com", "xx-new-9": "amazonaws.com",
+		"us-gov-west-1": "amazonaws.com", "us-gov-new-9": "amazonaws.com",
+		"cn-north-1": "amazonaws.com.cn", "cn-new-9": "amazonaws.com.cn", "eusc-de-east-1": "amazonaws.eu",
+		"us-iso-east-1": "c2s.ic.gov", "us-iso-new-9": "c2s.ic.gov", "us-isob-west-1": "sc2s.sgov.gov",
+		"eu-isoe-west-1": "cloud.adc-e.uk", "us-isof-south-1": "csp.hci.ic.gov",
+	} {
+		host := "." + region + "." + domain
+		for _, c := range []struct{ variable, uri, want string }{
+			{"", "bucket?region=" + region, "sts.amazonaws.com bucket.s3" + host},
+			{"", "dotted.bucket?region=" + region, "sts.amazonaws.com s3" + host},
+			{"", "bucket", "sts.amazonaws.com bucket.s3.amazonaws.com bucket.s3" + host},
+			{"AWS_REGION", "bucket?path-style=true", "sts" + host + " s3" + host},
+			{"AWS_DEFAULT_REGION", "bucket", "sts.amazonaws.com bucket.s3" + host},
+			{"", "bucket?region=auto", "sts.amazonaws.com bucket.s3.us-east-1.amazonaws.com"},
+		} {
+			hosts := make(chan string, 10)
+			hosted(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				switch hosts <- r.Host; {
+				case r.Method == http.MethodPost:
+					new(cloud).ServeHTTP(w, r)
+				case r.URL.Query().Has("location"):
+					fmt.Fprintf(w, "<LocationConstraint>%s</LocationConstraint>", region)
+				default:
+					fmt.Fprint(w, "<ListBucketResult/>")
+				}
+			}), func(t *testing.T) {
+				t.Setenv("AWS_WEB_IDENTITY_TOKEN_FILE", token)
+				if c.variable != "" {
+					t.Setenv(c.variable, region)
+				}
+				if err := list(t.Context(), "s3://"+c.uri); err != nil {
+					t.Error(err)
+				}
+			})
+			var got []string
+			for len(hosts) > 0 {
+				got = append(got, <-hosts)
+			}
+			if strings.Join(got, " ") != c.want {
+				t.Errorf("%s, %s %s: got %s, want %s", region, c.variable, c.uri, got, c.want)
+			}
+		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
 	"time"
 
@@ -13,10 +14,11 @@ import (
 	"github.com/zankv/zankv/cdc/base/direct"
 )
 
-// roleEndpoint logs in to an IAM role, for one goroutine at a time. The library takes the address and the protocol
-// from the environment.
+// roleEndpoint logs in to an IAM role, for one goroutine at a time. The library takes the protocol from the
+// environment.
 type roleEndpoint struct {
 	name   string
+	url    string        // "" if the library takes it from the environment too
 	remedy string        // for a refusal
 	within time.Duration // bounds each request
 	// guessed says that no setting names the endpoint, and that it has never answered.
@@ -24,8 +26,12 @@ type roleEndpoint struct {
 }
 
 func webIdentityEndpoint() *roleEndpoint {
-	return &roleEndpoint{name: "STS", within: 10 * time.Second,
+	e := &roleEndpoint{name: "STS", within: 10 * time.Second,
 		remedy: "check AWS_ROLE_ARN, AWS_WEB_IDENTITY_TOKEN_FILE and the role's trust policy"}
+	if host := amazonHost("sts", os.Getenv("AWS_REGION")); host != "" {
+		e.url = "https://" + host // the library knows only two of Amazon's partitions
+	}
+	return e
 }
 
 func containerEndpoint() *roleEndpoint {
@@ -45,7 +51,7 @@ var busySTS = []string{"Throttling", "ThrottlingException", "RequestLimitExceede
 func (e *roleEndpoint) logIn() (credentials.Value, *loginError) {
 	seen, client := new(loginTransport), direct.Foreign(nil)
 	client.Transport, client.Timeout = seen, e.within
-	keys, err := (&credentials.IAM{Client: client}).RetrieveWithCredContext(nil)
+	keys, err := (&credentials.IAM{Client: client, Endpoint: e.url}).RetrieveWithCredContext(nil)
 	e.guessed = e.guessed && seen.status == 0
 	if err = cmp.Or(err, checkKeys(keys)); err != nil {
 		return keys, e.explain(err, seen)
