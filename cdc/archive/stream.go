@@ -92,8 +92,10 @@ func parsePlace(at changefeed.Place) (place, error) {
 	if !p.after.IsZero() || at.From == "" || at.From == "earliest" {
 		return p, nil
 	}
+	var named event.History
 	var err error
-	if p.from, err = event.ParsePosition(at.From); err == nil {
+	if p.from, named, err = event.ParsePositionOf(at.From); err == nil {
+		p.history = cmp.Or(named, p.history)
 		p.after = event.Position{Term: p.from.Term, Index: max(p.from.Index, 1) - 1}
 		return p, nil
 	}

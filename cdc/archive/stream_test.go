@@ -124,6 +124,9 @@ func TestEventsOfAnotherHistory(t *testing.T) {
 	wantEvents(t, r, at, s.Units[21:], s.Names)
 	at.Chain, at.History = event.Chain{1}, 8
 	wantEvents(t, r, at, nil, s.Names)
+	from := s.Units[21].Reached.Position.String()
+	wantEvents(t, r, changefeed.Place{From: from + "@0000000000000007"}, s.Units[21:], s.Names)
+	wantEvents(t, r, changefeed.Place{From: from + "@0000000000000008"}, nil, s.Names)
 }
 
 // TestEventsReadOnlyWhatTheyNeed starts near the end and checks that earlier segments aren't read.

@@ -69,6 +69,20 @@ func ParsePositionOf(s string) (Position, History, error) {
 	return p, h, err
 }
 
+// CutChangeNumber removes the number of a change from a position as text shows it: "2-1041.3" becomes
+// "2-1041", which ParsePositionOf reads. A history may follow. Any other text stays as it is.
+//
+// ParsePositionOf refuses the number, because a reader that continues after "2-1041.3" as after
+// "2-1041" would skip the event's further changes.
+func CutChangeNumber(s string) (whole string, found bool) {
+	position, rest, dot := strings.Cut(s, ".")
+	after := strings.TrimLeft(rest, "0123456789")
+	if _, err := ParsePosition(position); err != nil || !dot || after == rest {
+		return s, false
+	}
+	return position + after, true
+}
+
 // MarshalText returns the same text as String.
 func (h History) MarshalText() ([]byte, error) { return h.Append(nil), nil }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/bytesize"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cli/internal/program"
 	"github.com/zankv/zankv/cli/internal/repair/offline"
 	"github.com/zankv/zankv/cli/internal/term"
 	"github.com/zankv/zankv/wal"
@@ -133,7 +134,7 @@ func indexOf(text string, otherwise uint64) (uint64, error) {
 	if i, err := strconv.ParseUint(text, 10, 64); err == nil {
 		return i, nil
 	}
-	p, err := event.ParsePosition(text)
+	p, _, err := event.ParsePositionOf(program.WholeEvents(text))
 	return p.Index, err
 }
 

@@ -104,6 +104,7 @@ func TestInspect(t *testing.T) {
 		"log --partition default-0": `^2-4\.0 .* set .*users:1.*anna.*\n2-5\.0 .*hset.*age = "37".*\n2-6\.0 .*del .*\n$`,
 		"store":                     `(?m)^default-0 +\d+-\d+ +2-6 +2-6 .* 1 +0$`,
 		"store --json":              `"flushed": "\d+-\d+",\s+"applied": "2-6"`,
+		"log --partition default-0 --from 2-5.0 --to 2-5.0": `^2-5\.0 .*\n$`,
 		"log --partition default-0 --from 2-5 --to 5":       `^2-5\.0 .*\n$`,
 		"log --partition default-0 --json --from 6":         `^{"cluster":"test","namespace":"default","partition":0,"history":"[0-9a-f]{16}","position":"2-6".*"prev_position":"2-5".*}\n$`,
 		"store --partition default-0 --key users:42":        `^2-6\.0 .*hset +hash +users:42 +age = "37"`,

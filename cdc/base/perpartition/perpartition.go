@@ -3,8 +3,11 @@ package perpartition
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/zankv/zankv/cdc/base/database"
 )
 
 // Entry is one item of a list. Partition is the text before the "=", if the entry is Named.
@@ -43,6 +46,21 @@ func (e Entry) Number() (uint32, error) {
 		return 0, fmt.Errorf("%.40q: want a list of PARTITION=POSITION, as 0=2-1041,1=2-99", e)
 	}
 	return uint32(n), nil
+}
+
+var databaseLabel = regexp.MustCompile(`^\s*db(\d+)/`)
+
+// CutDatabase splits a partition of a further database, as text and lists name it: db1/0. Without such a label,
+// the database is 0.
+func CutDatabase(text string) (number int, rest string, err error) {
+	label := databaseLabel.FindStringSubmatch(text)
+	if label == nil {
+		return 0, text, nil
+	}
+	if number, err = strconv.Atoi(label[1]); err != nil || number >= database.Count {
+		return 0, "", fmt.Errorf("%q: want a database from 0 to %d", text, database.Count-1)
+	}
+	return number, text[len(label[0]):], nil
 }
 
 // Parse returns the places of a list that names each partition by its number, at most once.

@@ -107,6 +107,7 @@ func (s *Server) wanted(spec *changefeed.Spec, r *adminpb.SetCheckpointRequest) 
 		if n >= partitions {
 			return nil, failure(NotFound, "checkpoint: partition %d: namespace %s has %d, from 0", n, spec.Namespace, partitions)
 		}
+		place, _ = event.CutChangeNumber(place)
 		if _, err := feed.ParseFrom(place); err != nil && place != SnapshotPlace {
 			return nil, failure(Invalid, "checkpoint: %v", err)
 		}
@@ -118,6 +119,7 @@ func (s *Server) wanted(spec *changefeed.Spec, r *adminpb.SetCheckpointRequest) 
 }
 
 func isPosition(place string) bool {
+	place, _ = event.CutChangeNumber(place)
 	_, _, err := event.ParsePositionOf(place)
 	return err == nil
 }
@@ -148,8 +150,10 @@ func (s *Server) checkpoint(ctx context.Context, spec *changefeed.Spec, n uint32
 		p.Snapshot = true
 		return p, nil
 	}
+	// A checkpoint can't lie within an event. After the event, it would skip the changes that follow the named one.
+	place, within := event.CutChangeNumber(place)
 	at := changefeed.Place{From: place}
-	if position, history, err := event.ParsePositionOf(place); err == nil {
+	if position, history, err := event.ParsePositionOf(place); err == nil && !within {
 		if p.Position, p.History = position, history; unchecked {
 			return p, nil
 		}

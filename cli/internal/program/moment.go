@@ -9,6 +9,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/duration"
 	"github.com/zankv/zankv/cdc/base/perpartition"
+	"github.com/zankv/zankv/cdc/event"
 )
 
 // ErrNoTime means that a text doesn't look like a time. The caller may read it as something else, such as a
@@ -105,9 +106,26 @@ func inZone(wall time.Time, zone *time.Location) (time.Time, error) {
 // TimeParser is Moment or Start.
 type TimeParser func(s string, now time.Time) (time.Time, error)
 
-// Place turns a time into RFC 3339, the only form that nodes and stored definitions have. It leaves
-// everything else as it is, such as a position. Lists have a place for each partition: "0=2-1041,1=10m".
+// Place turns an option's place into the only form that nodes and stored definitions have. See Times and
+// WholeEvents.
 func Place(s string, now time.Time, parse TimeParser) (string, error) {
+	return Times(WholeEvents(s), now, parse)
+}
+
+// WholeEvents replaces each position of a change, as 2-1041.3, by that of its event. A range that begins or
+// ends at a change includes the whole event.
+func WholeEvents(s string) string {
+	var all []string
+	for _, e := range perpartition.Split(s) {
+		e.Place, _ = event.CutChangeNumber(e.Place)
+		all = append(all, e.String())
+	}
+	return strings.Join(all, ",")
+}
+
+// Times turns a time into RFC 3339. It leaves everything else as it is, such as a position. Lists have a
+// place for each partition: "0=2-1041,1=10m".
+func Times(s string, now time.Time, parse TimeParser) (string, error) {
 	var all []string
 	for _, e := range perpartition.Split(s) {
 		switch t, err := parse(e.Place, now); {

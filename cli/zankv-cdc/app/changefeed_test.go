@@ -51,8 +51,15 @@ func TestLifeOfAChangefeed(t *testing.T) {
 	if out = must(t, "changefeed pause -c orders"); out != "changefeed orders is paused, and its workers have stopped\n" {
 		t.Error(out)
 	}
+	// The event's further changes must still come.
+	if out = must(t, "checkpoint set -c orders --partition 0 --position 2-3.0"); !strings.Contains(out, "2-2") {
+		t.Errorf("checkpoint set within an event:\n%s", out)
+	}
 	if out = must(t, "checkpoint set -c orders --partition 0 --position 2-3"); !strings.Contains(out, "2-3") || !strings.Contains(out, "by hand") {
 		t.Errorf("checkpoint set:\n%s", out)
+	}
+	if out = must(t, "changefeed update -c orders --to 0=2-9.1 --no-confirm"); strings.Contains(out, "2-9.1") {
+		t.Errorf("a definition has a form that earlier releases refuse:\n%s", out)
 	}
 	if out = must(t, "changefeed update -c orders --no-filter --to 2130-01-01T00:00:00Z --no-confirm"); !strings.Contains(out, "filter      none") || !strings.Contains(out, "to 2130-01-01") {
 		t.Errorf("update:\n%s", out)

@@ -75,8 +75,8 @@ Examples:
 		Flags: []cli.Flag{
 			nodesFlag(), idFlag("`ID` of the changefeed"), &cli.StringFlag{Name: "partition", Usage: "`NUMBERS` of the partitions, separated by commas; or all"},
 			&cli.StringFlag{Name: "position", Usage: "continue from this `PLACE`: after a position (2-1041, or " +
-				"with its history 2-1041@9f2c51d0a7b3e644), earliest, latest, or a time (as in tail); " +
-				"for several partitions 0=2-1041,1=2-99"},
+				"with its history 2-1041@9f2c51d0a7b3e644), with the whole event of a change (2-1041.3), " +
+				"earliest, latest, or a time (as in tail); for several partitions 0=2-1041,1=2-99"},
 			&cli.BoolFlag{Name: "snapshot", Usage: "continue with a snapshot of the state instead of a position"},
 			&cli.BoolFlag{Name: "unchecked", Usage: "don't check that the partition has the position"}, jsonFlag(),
 		},
@@ -114,10 +114,10 @@ func setCheckpoint(c *cli.Context) error {
 
 // checkpoint reads the partitions and their new checkpoint from the options.
 func checkpoint(c *cli.Context) (at admin.Checkpoint, err error) {
-	place, err := placeIn(c, "position", program.Start)
+	place, err := program.Times(c.String("position"), time.Now(), program.Start)
 	switch {
 	case err != nil:
-		return at, err
+		return at, misused(c, "position", err)
 	case place == "" && !c.Bool("snapshot"):
 		return at, misused(c, "position", errors.New("is missing: give the position to continue after, as 2-1041; "+
 			"or --snapshot"))
@@ -136,7 +136,7 @@ func checkpoint(c *cli.Context) (at admin.Checkpoint, err error) {
 	if c.Bool("snapshot") {
 		return admin.Checkpoint{Partitions: numbers, At: admin.SnapshotPlace}, nil
 	}
-	places, err := tail.ParsePlaces(place, tail.CheckFrom)
+	places, err := tail.ParsePlaces(program.WholeEvents(place), tail.CheckFrom)
 	if err != nil {
 		return at, misused(c, "position", err)
 	}

@@ -87,7 +87,8 @@ func runVerify(c *cli.Context) error {
 	o := verify.Options{
 		AllowReplays: c.Bool("allow-replays"), Stdin: c.App.Reader, Cluster: c.String("cluster"), Namespace: c.String("namespace"), Changefeed: c.String("changefeed-id"),
 	}
-	if err := o.Expecting(c.String("from"), c.String("until")); err != nil {
+	from, until := program.WholeEvents(c.String("from")), program.WholeEvents(c.String("until"))
+	if err := o.Expecting(from, until); err != nil {
 		return failure.Misuse(err)
 	}
 	shown := term.Is(c.App.ErrWriter) && !c.Bool("quiet") && !c.Bool("json")

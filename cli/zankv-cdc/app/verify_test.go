@@ -30,7 +30,8 @@ func TestVerify(t *testing.T) {
 		}
 	}
 	write(must(t, "tail --partition all"))
-	for _, args := range [][]string{{file}, {file, "--json"}, {"--json", file}, {file, "--until", "2-20", "--from", "0-0", "--json"}, {"file://" + file}} {
+	for _, args := range [][]string{{file}, {file, "--json"}, {"--json", file}, {file, "--until", "2-20", "--from", "0-0", "--json"},
+		{file, "--until", "2-20.0", "--json"}, {"file://" + file}} {
 		if r := command(t, "verify", args...); r.code != 0 || r.stderr != "" {
 			t.Errorf("%q: %+v", args, r)
 		}

@@ -74,6 +74,7 @@ func TestRepairDatabases(t *testing.T) {
 		since0, since1 := "0="+applied(t, a, "default"), "default_db1-0="+applied(t, a, "default_db1")
 		differs(t, "--since "+since0+between, `"tags" db=1`)
 		differs(t, "--since "+since1+between, `"tags"`)
+		differs(t, "--since "+strings.Replace(since1, "default_db1-", "db1/", 1)+between, `"tags"`)
 		differs(t, "--since "+since0+","+since1+between)
 
 		top, err := a.Peer.Topology(pairtest.Context(t), "default")

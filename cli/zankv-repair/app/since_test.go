@@ -54,6 +54,7 @@ func TestSinceMissesNothing(t *testing.T) {
 		do(t, b, "mset k new order paid")
 		do(t, a, "set stray 1")
 		differs(t, "--since "+at+between, `"k"`, `"order"`, `"stray"`)
+		differs(t, "--since "+at+".1"+between, `"k"`, `"order"`, `"stray"`)
 		differs(t, "--since default-0="+at+between, `"k"`, `"order"`, `"stray"`)
 
 		now := time.Now().UTC().Format(time.RFC3339Nano)

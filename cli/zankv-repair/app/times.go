@@ -39,7 +39,7 @@ func diffSince(c *cli.Context, a, b *databases) (contents.Times, error) {
 	t, err := program.Start(text, time.Now())
 	switch {
 	case errors.Is(err, program.ErrNoTime):
-		return contents.Since(c.Context, text, a.live, b.live)
+		return contents.Since(c.Context, program.WholeEvents(text), a.live, b.live)
 	case err != nil:
 		return contents.Times{}, misused(c, "since", err)
 	}

@@ -21,6 +21,8 @@ type Moment struct {
 	// Libraries is the time for function libraries and indexes, in ns, if Positions shouldn't decide. Their changes
 	// have no positions of their own.
 	Libraries int64 `json:"libraries,omitempty,string"`
+
+	histories map[uint32]event.History // of Positions; zero where none was named
 }
 
 // ParseMoment reads "latest", a time, or a list of positions such as "0=2-1041,1=2-99".
@@ -32,13 +34,13 @@ func ParseMoment(s string, now time.Time) (m Moment, err error) {
 		return m, err
 	}
 	wrong := fmt.Errorf("want a time as 2026-12-18T10:00:00Z, a position for each partition as 0=2-1041,1=2-99, or latest, not %.80q", s)
-	m = Moment{Positions: map[uint32]event.Position{}}
+	m = Moment{Positions: map[uint32]event.Position{}, histories: map[uint32]event.History{}}
 	if !perpartition.IsList(s) {
 		return Moment{}, wrong
 	}
-	all, err := perpartition.Parse(s)
+	all, err := perpartition.Parse(program.WholeEvents(s))
 	for n, position := range all {
-		if m.Positions[n], err = event.ParsePosition(position); err != nil {
+		if m.Positions[n], m.histories[n], err = event.ParsePositionOf(position); err != nil {
 			return Moment{}, wrong
 		}
 	}
@@ -67,6 +69,9 @@ func (m *Moment) check(base *backupfmt.Manifest) error {
 		switch {
 		case m.Positions != nil && !known:
 			return failure.Misuse(fmt.Errorf("the position of partition %d is missing", c.Partition))
+		case m.histories[c.Partition].Differs(c.History):
+			return failure.New(failure.Invalid, "name a time", "position %s@%s is of another history: partition %d "+
+				"has %s in the backup", to, m.histories[c.Partition], c.Partition, c.History)
 		case m.Follows(c):
 		case known:
 			return failure.New(failure.Invalid, "take an earlier backup", "the backup of partition %d is from %s, which is after %s", c.Partition, c.Position, to)

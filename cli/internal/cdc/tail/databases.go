@@ -4,13 +4,12 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/database"
+	"github.com/zankv/zankv/cdc/base/perpartition"
 	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/feed"
@@ -24,18 +23,9 @@ type DatabasePlaces struct {
 	each map[int]Places // nil unless it is a list
 }
 
-var (
-	// databaseLabel begins a partition of a further database, in text and in lists: db1/0.
-	databaseLabel = regexp.MustCompile(`^\s*db(\d+)/`)
-	// changeNumber finds a position as text shows it, with the number of a change in the event.
-	changeNumber = regexp.MustCompile(`(^|=)(\s*\d+-\d+)\.\d+\b`)
-)
-
 // ParseDatabasePlaces is ParsePlaces for lists that may name partitions of further databases, such
-// as "0=2-1041,db1/0=2-99". A position may have the number of a change, 2-1041.0; it means the
-// whole event.
+// as "0=2-1041,db1/0=2-99".
 func ParseDatabasePlaces(s string, check func(string) error) (p DatabasePlaces, err error) {
-	s = changeNumber.ReplaceAllString(s, "$1$2")
 	if !strings.Contains(s, "=") {
 		p.all, err = ParsePlaces(s, check)
 		return p, err
@@ -45,12 +35,9 @@ func ParseDatabasePlaces(s string, check func(string) error) (p DatabasePlaces, 
 		if !strings.Contains(pair, "=") {
 			return p, fmt.Errorf("%q: want PARTITION=POSITION, as in 0=2-1041,1=2-99,db1/0=2-7", pair)
 		}
-		number := 0
-		if label := databaseLabel.FindStringSubmatch(pair); label != nil {
-			if number, err = strconv.Atoi(label[1]); err != nil || number >= database.Count {
-				return p, fmt.Errorf("%q: want a database from 0 to %d", pair, database.Count-1)
-			}
-			pair = pair[len(label[0]):]
+		number, pair, err := perpartition.CutDatabase(pair)
+		if err != nil {
+			return p, err
 		}
 		lists[number] = append(lists[number], pair)
 	}

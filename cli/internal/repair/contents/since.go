@@ -171,9 +171,12 @@ func positions(text string, databases map[int]*Live) (map[int]map[uint32]Place, 
 	return all, nil
 }
 
-// partition parses the number of a partition of database 0, or the name of any partition: jobs_db1-0.
+// partition parses the number of a partition of database 0, or the name of any partition: jobs_db1-0 or db1/0.
 func partition(name string, databases map[int]*Live) (db int, number uint32, err error) {
-	digits := name
+	db, digits, err := perpartition.CutDatabase(name)
+	if err != nil || databases[db] == nil {
+		return 0, 0, fmt.Errorf("there is no partition %.80s: its database isn't in use", name)
+	}
 	for n, l := range databases {
 		if rest, ok := strings.CutPrefix(name, l.Namespace+"-"); ok {
 			db, digits = n, rest
