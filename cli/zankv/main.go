@@ -41,11 +41,12 @@ func main() {
 func untilSignal() (context.Context, context.CancelFunc) {
 	ctx, stop := context.WithCancel(program.AsProcess(context.Background()))
 	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	signal.Notify(signals, program.StopSignals()...)
 	go func() {
 		<-signals
 		stop()
-		<-signals
+		for <-signals == syscall.SIGHUP { // of a closed terminal, both the shell and the kernel send one
+		}
 		fmt.Fprintln(os.Stderr, "zankv: ended by a second signal")
 		os.Exit(1)
 	}()

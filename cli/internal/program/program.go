@@ -29,10 +29,19 @@ func Main(newApp func(stdin io.Reader, stdout, stderr io.Writer) *cli.App) {
 	// With SIGPIPE ignored, a closed pipe makes a write fail instead of ending the process. So a
 	// command can finish in order.
 	signal.Ignore(syscall.SIGPIPE)
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), StopSignals()...)
 	code := Run(AsProcess(ctx), newApp(os.Stdin, os.Stdout, os.Stderr), os.Args)
 	stop()
 	os.Exit(code)
+}
+
+// StopSignals returns the signals that end a command in order. A closed terminal sends SIGHUP, which counts
+// unless the program was started with it ignored, as by nohup. Servers call IgnoreHangup later.
+func StopSignals() []os.Signal {
+	if signal.Ignored(syscall.SIGHUP) {
+		return []os.Signal{os.Interrupt, syscall.SIGTERM}
+	}
+	return []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGHUP}
 }
 
 type processKey struct{}

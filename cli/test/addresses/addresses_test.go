@@ -3,13 +3,11 @@ package addresses
 import (
 	"context"
 	"maps"
-	"os/signal"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -21,7 +19,6 @@ import (
 const commandWithin = time.Minute
 
 func TestSickFirstAddress(t *testing.T) {
-	signal.Ignore(syscall.SIGHUP) // otherwise switchover waits for it, which a bubble can't do
 	for _, sickness := range []struct {
 		name, warning string
 		begin         func(n *faults.Node, d *faults.Driver, x site)

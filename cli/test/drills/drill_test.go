@@ -7,10 +7,8 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -87,7 +85,6 @@ func play(t *testing.T, seed uint64, with setup, script func(*drill)) {
 		return
 	}
 	root, err := testkit.Root()
-	signal.Ignore(syscall.SIGHUP) // otherwise switchover waits for it, which a bubble can't do
 	t.Chdir(t.TempDir())
 	testkit.Bubble(t, func(t *testing.T) {
 		d := &drill{T: t, setup: with, rng: rand.New(rand.NewPCG(seed, 0))}

@@ -8,13 +8,11 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -61,7 +59,6 @@ var kinds = map[string][3]string{
 }
 
 func withPair(t *testing.T, inA, inB int, test func(*pair)) {
-	signal.Ignore(syscall.SIGHUP) // otherwise switchover waits for it, which a bubble can't do
 	withSite(t, inB, func(s *site) {
 		p := &pair{site: s, b: s.cluster}
 		p.a = &virtual.Cluster{ID: "dc-far", Host: s.network.Host(), Partitions: inA, Logger: s.cluster.Logger}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
@@ -23,14 +24,16 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func follow(t *testing.T, h *feedtest.History) (cmd *exec.Cmd, stdout io.ReadCloser, stderr *strings.Builder) {
+// follow starts tail --follow. env has options of the command env, which sets the process's signals.
+func follow(t *testing.T, h *feedtest.History, env ...string,
+) (cmd *exec.Cmd, stdout io.ReadCloser, stderr *strings.Builder) {
 	testkit.NeedsProcess(t)
 	c := feedtest.NewCell(t, h, 1)
 	exe, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd = exec.Command(exe, "tail", "--nodes", c.Addresses()[0], "--partition", "3", "--follow")
+	cmd = exec.Command("env", append(env, exe, "tail", "--nodes", c.Addresses()[0], "--partition", "3", "--follow")...)
 	cmd.Env = append(os.Environ(), "ZANKV_CDC_PROCESS=1")
 	stderr = &strings.Builder{}
 	cmd.Stderr = stderr
@@ -44,20 +47,38 @@ func follow(t *testing.T, h *feedtest.History) (cmd *exec.Cmd, stdout io.ReadClo
 	return cmd, stdout, stderr
 }
 
-func TestInterruptEndsInOrder(t *testing.T) {
+func TestSignalEndsInOrder(t *testing.T) {
+	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGHUP} {
+		h := feedtest.NewHistory()
+		h.Set(2, "k", "v")
+		cmd, stdout, stderr := follow(t, h, "--default-signal=HUP")
+		lines := bufio.NewReader(stdout)
+		if line, err := lines.ReadString('\n'); err != nil || !strings.Contains(line, `"key":"k"`) {
+			t.Fatal(line, err)
+		}
+		if err := cmd.Process.Signal(sig); err != nil {
+			t.Fatal(err)
+		}
+		rest, _ := io.ReadAll(lines)
+		if err := cmd.Wait(); err != nil || len(rest) > 0 || stderr.Len() > 0 {
+			t.Fatalf("%v: %v, then %q and %q", sig, err, rest, stderr)
+		}
+	}
+}
+
+func TestIgnoredHangupStaysIgnored(t *testing.T) {
 	h := feedtest.NewHistory()
 	h.Set(2, "k", "v")
-	cmd, stdout, stderr := follow(t, h)
+	cmd, stdout, _ := follow(t, h, "--ignore-signal=HUP")
 	lines := bufio.NewReader(stdout)
-	if line, err := lines.ReadString('\n'); err != nil || !strings.Contains(line, `"key":"k"`) {
-		t.Fatal(line, err)
-	}
-	if err := cmd.Process.Signal(os.Interrupt); err != nil {
-		t.Fatal(err)
-	}
-	rest, _ := io.ReadAll(lines)
-	if err := cmd.Wait(); err != nil || len(rest) > 0 || stderr.Len() > 0 {
-		t.Fatalf("%v, then %q and %q", err, rest, stderr)
+	for range 10 {
+		if _, err := lines.ReadString('\n'); err != nil {
+			t.Fatal(err)
+		}
+		if err := cmd.Process.Signal(syscall.SIGHUP); err != nil {
+			t.Fatal(err)
+		}
+		h.Set(2, "k", "v")
 	}
 }
 

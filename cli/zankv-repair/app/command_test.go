@@ -5,10 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/signal"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/urfave/cli/v2"
@@ -47,7 +45,6 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	defer os.RemoveAll(dir)
-	signal.Ignore(syscall.SIGHUP) // otherwise switchover waits for it, which a bubble can't do
 	testkit.MostlyWaiting()
 	m.Run()
 }

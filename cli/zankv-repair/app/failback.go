@@ -91,7 +91,6 @@ func runFailback(c *cli.Context) (err error) {
 	defer o.Switch.From.Close()
 	o.Switch.MaxLag, o.Switch.Timeout = time.Minute, switchWithin
 	o.Say = (&failbackPrinter{c: c, steps: o.Switch.Say, shown: map[string]int{}}).say
-	defer surviveHangup(c)()
 	return failback.Run(c.Context, o)
 }
 

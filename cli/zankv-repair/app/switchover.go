@@ -2,9 +2,7 @@ package app
 
 import (
 	"fmt"
-	"os/signal"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -111,25 +109,10 @@ func runSwitchover(c *cli.Context) error {
 	default:
 		return misused(c, "verify", fmt.Errorf("%q: want before, full or none", o.Verify))
 	}
-	defer surviveHangup(c)()
 	if c.Bool("abort") {
 		return switchover.Abort(c.Context, o)
 	}
 	return switchover.Planned(c.Context, o)
-}
-
-// surviveHangup makes a lost terminal end the context instead of the process, which would leave both clusters closed.
-func surviveHangup(c *cli.Context) (stop func()) {
-	if signal.Ignored(syscall.SIGHUP) {
-		return func() {}
-	}
-	outer := c.Context
-	ctx, cancel := signal.NotifyContext(outer, syscall.SIGHUP)
-	c.Context = ctx
-	return func() {
-		cancel()
-		c.Context = outer
-	}
 }
 
 func failoverCommand() *cli.Command {
