@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
@@ -160,7 +161,8 @@ func (f *Failure) ofAdmin(problem *admin.Error) {
 
 // Print writes the failure as text. Each line begins with the command's name.
 func (f *Failure) Print(w io.Writer, command string) {
-	fmt.Fprintf(w, "%s: %s\n", command, f.Message)
+	// A message may begin with its command's name. Without a subcommand, that is the program's.
+	fmt.Fprintf(w, "%s: %s\n", command, strings.TrimPrefix(f.Message, command+": "))
 	if f.Action != "" {
 		fmt.Fprintf(w, "%s: %s\n", command, f.Action)
 	}

@@ -83,3 +83,11 @@ func TestPrint(t *testing.T) {
 		t.Error(object.String())
 	}
 }
+
+func TestProgramIsNamedOnce(t *testing.T) {
+	var out strings.Builder
+	New(Usage, "", "backup: unexpected argument").Print(&out, "backup")
+	if got, want := out.String(), "backup: unexpected argument\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
