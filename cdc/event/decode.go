@@ -101,23 +101,23 @@ func (r *reader) own(ev *Event) {
 	r.adopt(&body)
 }
 
-// grow appends a cleared mutation. It also returns the origin that the reused memory held, so that
-// its memory can be reused.
-func (ev *Event) grow() (m *Mutation, spare *Origin) {
+// grow appends a cleared mutation. It also returns the origin and the command that the reused memory
+// held, so that they can be reused.
+func (ev *Event) grow() (m *Mutation, spare *Origin, command string) {
 	n := len(ev.Mutations)
 	if n == cap(ev.Mutations) {
 		ev.Mutations = append(ev.Mutations, Mutation{})
-		return &ev.Mutations[n], nil
+		return &ev.Mutations[n], nil, ""
 	}
 	ev.Mutations = ev.Mutations[:n+1]
 	m = &ev.Mutations[n]
-	spare = m.Origin
+	spare, command = m.Origin, m.Command
 	*m = Mutation{}
-	return m, spare
+	return m, spare, command
 }
 
 func (r *reader) mutation(ev *Event, base int64) {
-	m, spare := ev.grow()
+	m, spare, likely := ev.grow()
 	var c collection
 	var marks uint64
 	body := r.message()
@@ -144,7 +144,10 @@ func (r *reader) mutation(ev *Event, base int64) {
 		case tagGroup:
 			m.Group = uint32(body.varint())
 		case tagCommand:
-			m.Command = intern(body.text())
+			m.Command = likely
+			if name := body.text(); string(name) != likely {
+				m.Command = intern(name)
+			}
 		default:
 			body.rareField(m, tag, &spare, &c)
 		}

@@ -1,43 +1,12 @@
 package event
 
-import "strconv"
+import (
+	"strconv"
+	"unique"
+)
 
-// commands are the command names that decoding a mutation doesn't allocate for. Any other name
-// works as well.
-var commands = func() map[string]string {
-	known := []string{
-		"set", "setnx", "setex", "psetex", "setrange", "append", "getset", "getdel", "getex", "mset", "msetnx",
-		"incr", "incrby", "decr", "decrby", "incrbyfloat", "setifeq", "delifeq", "msetex",
-		"del", "unlink", "delex", "expire", "pexpire", "expireat", "pexpireat", "persist", "flushdb", "flushall",
-		"rename", "renamenx", "copy", "move", "restore", "sort", "noopwrite", "exec", "eval", "evalsha", "fcall",
-		"setbit", "bitop", "bitfield", "setbitv2", "bitclear", "bexpire", "bpersist", "pfadd", "pfmerge",
-		"hset", "hsetnx", "hmset", "hincrby", "hincrbyfloat", "hdel", "hclear", "hmclear", "hexpire", "hpersist",
-		"hgetdel", "hgetex", "hsetex", "hpexpire", "hexpireat", "hpexpireat",
-		"lpush", "rpush", "lpushx", "rpushx", "lpop", "rpop", "lset", "ltrim", "lrem", "linsert", "lclear", "lmclear",
-		"lexpire", "lpersist", "lfixkey", "lmove", "blmove", "blpop", "brpop", "rpoplpush", "brpoplpush", "lmpop", "blmpop",
-		"sadd", "srem", "spop", "smove", "sclear", "smclear", "sexpire", "spersist", "sinterstore", "sunionstore", "sdiffstore",
-		"zadd", "zincrby", "zrem", "zremrangebyrank", "zremrangebyscore", "zremrangebylex", "zclear", "zmclear", "zfixkey",
-		"zexpire", "zpersist", "zpopmin", "zpopmax", "bzpopmin", "bzpopmax", "zmpop", "bzmpop",
-		"zrangestore", "zinterstore", "zunionstore", "zdiffstore",
-		"geoadd", "georadius", "georadiusbymember", "geosearchstore", "plset", "delprefix",
-		"xadd", "xdel", "xtrim", "xsetid", "xgroup|create", "xgroup|setid", "xgroup|destroy", "xgroup|createconsumer",
-		"xgroup|delconsumer", "xreadgroup", "xack", "xclaim", "xautoclaim", "xackdel", "xdelex", "xnack", "increx",
-		"json.set", "json.mset", "json.merge", "json.del", "json.forget", "json.numincrby", "json.nummultby", "json.strappend", "json.arrappend",
-		"json.arrinsert", "json.arrpop", "json.arrtrim", "json.toggle", "json.clear", "json.numpowby",
-	}
-	m := make(map[string]string, len(known))
-	for _, name := range known {
-		m[name] = name
-	}
-	return m
-}()
-
-func intern(name []byte) string {
-	if s, ok := commands[string(name)]; ok {
-		return s
-	}
-	return string(name)
-}
+// intern returns a command's name. It allocates only for a name that it hasn't seen lately.
+func intern(name []byte) string { return unique.Make(string(name)).Value() }
 
 // Names maps each ClusterNumber of a partition to its cluster id: id i at index i, "" where a
 // number has none. Index 0 stays empty.

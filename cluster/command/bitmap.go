@@ -1,5 +1,7 @@
 package command
 
+import "github.com/zankv/zankv/cluster/command/keyevent"
+
 // bitmaps are the commands on bits of strings.
 //
 // SETBIT and BITFIELD store a string longer than one segment as a bitmap: one row for each segment
@@ -9,12 +11,14 @@ package command
 var bitmaps = []*Spec{
 	{Name: "setbit", Syntax: "key offset value:integer",
 		Arity: 4, Flags: Write | DenyOOM, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runSetBit,
+		Notifies:  keyevent.Naming{Change: "setbit"},
 		KeyAccess: "RW access update", Summary: "Sets or clears a bit of a string, which grows if need be, and returns what it was.", Since: "2.2.0", Group: "bitmap", Complexity: "O(1)"},
 	{Name: "setbitv2", Syntax: "key offset value:integer",
 		Arity: 4, Flags: Write | DenyOOM, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runSetBit,
 		KeyAccess: "RW access update", Summary: "Sets or clears a bit. ZanKV's other name for SETBIT.", Since: "1.0.0", Group: "bitmap", Complexity: "O(1)"},
 	{Name: "bitclear", Syntax: "key",
 		Arity: 2, Flags: Write, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runBitClear,
+		Effect:    ReplacesKey,
 		KeyAccess: "RM delete", Summary: "Removes a bitmap, or any other string.", Since: "1.0.0", Group: "bitmap", Complexity: "O(1)"},
 	{Name: "getbit", Syntax: "key offset",
 		Arity: 3, Flags: ReadOnly | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runGetBit,
@@ -27,10 +31,12 @@ var bitmaps = []*Spec{
 		KeyAccess: "RO access", Summary: "Finds the first bit of a string that is set, or that is clear.", Since: "2.8.7", Group: "bitmap", Complexity: "O(N), N being the number of bytes looked at"},
 	{Name: "bitop", Syntax: "operation=(AND|OR|XOR|NOT|DIFF@8.2.0|DIFF1@8.2.0|ANDOR@8.2.0|ONE@8.2.0) destkey key...",
 		Arity: -4, Flags: Write | DenyOOM, FirstKey: 2, LastKey: -1, KeyStep: 1, Scope: ScopeKeys, Run: runBitOp,
+		Effect: ReplacesKey, Notifies: keyevent.Naming{Change: "set"},
 		KeySpecs: []KeySpec{{Access: storeAccess, Index: 2}, {Access: readAccess, Index: 3, Last: -1}},
 		Summary:  "Combines strings bit by bit and stores the result.", Since: "2.6.0", Group: "bitmap", Complexity: "O(N), N being the bytes of all strings"},
 	{Name: "bitfield", Syntax: "key [operation=(encoding_offset=GET (encoding offset)|write=([wrap_sat_fail=OVERFLOW (WRAP|SAT|FAIL)] write_operation=(encoding_offset_value=SET (encoding offset value:integer)|encoding_offset_increment=INCRBY (encoding offset increment))))...]",
 		Arity: -2, Flags: Write | DenyOOM, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runBitField,
+		Notifies:  keyevent.Naming{Change: "setbit"},
 		KeyAccess: "RW access update variable_flags", AccessFor: bitFieldAccess, KeyNotes: "This command allows both access and modification of the key",
 		Summary: "Reads, writes and increments integers of any width within a string.", Since: "3.2.0", Group: "bitmap", Complexity: "O(1) for each operation"},
 	{Name: "bitfield_ro", Syntax: "key [encoding_offset=GET (encoding offset)]...",

@@ -70,7 +70,10 @@
 // bounded by the reply's Account: a command that keeps elements of the state must call Reply.Hold.
 package command
 
-import "github.com/zankv/zankv/cdc/event"
+import (
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command/keyevent"
+)
 
 // View is the state that a command is evaluated against. It includes expired keys, which commands
 // treat as absent. For a deleted key, Meta may return the tombstone: a Meta of TypeNone with its
@@ -355,6 +358,10 @@ type Spec struct {
 	// reported in the reply instead, and then nothing was emitted. If the reply has an Account,
 	// call Context.Evaluate instead.
 	Run func(*Context) error
+	// Effect and Notifies describe a write to those who read its mutations. They find them by Name,
+	// also in the logs of earlier releases. So a write keeps its name.
+	Effect   Effect
+	Notifies keyevent.Naming
 	// Categories are the ACL categories of COMMAND INFO that Flags don't imply, without the at
 	// sign. If it is empty, Group gives the category.
 	Categories []string

@@ -3,29 +3,37 @@ package command
 import (
 	"math"
 	"strconv"
+
+	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
 // counters are the commands that treat a string as a number.
 var counters = []*Spec{
 	{Name: "incr", Syntax: "key",
 		Arity: 2, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runIncr,
+		Notifies:  keyevent.Naming{Change: "incrby"},
 		KeyAccess: "RW access update", Summary: "Adds one to a string's integer.", Since: "1.0.0", Group: "string", Complexity: "O(1)"},
 	{Name: "decr", Syntax: "key",
 		Arity: 2, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runDecr,
+		Notifies:  keyevent.Naming{Change: "incrby"},
 		KeyAccess: "RW access update", Summary: "Takes one from a string's integer.", Since: "1.0.0", Group: "string", Complexity: "O(1)"},
 	{Name: "incrby", Syntax: "key increment",
 		Arity: 3, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runIncrBy,
+		Notifies:  keyevent.Naming{Change: "incrby"},
 		KeyAccess: "RW access update", Summary: "Adds to a string's integer.", Since: "1.0.0", Group: "string", Complexity: "O(1)"},
 	{Name: "decrby", Syntax: "key decrement",
 		Arity: 3, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runDecrBy,
+		Notifies:  keyevent.Naming{Change: "incrby"},
 		KeyAccess: "RW access update", Summary: "Takes from a string's integer.", Since: "1.0.0", Group: "string", Complexity: "O(1)"},
 	{Name: "incrbyfloat", Syntax: "key increment:double",
 		Arity: 3, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runIncrByFloat,
+		Notifies:  keyevent.Naming{Change: "incrbyfloat"},
 		KeyAccess: "RW access update", Summary: "Adds to a string's number, fractions included.", Since: "2.6.0", Group: "string", Complexity: "O(1)"},
 	{Name: "increx", Syntax: "key [increment=(BYFLOAT float:double|BYINT integer:integer)] [SATURATE] " +
 		"[LBOUND lowerbound] [UBOUND upperbound] " +
 		"[expiration=(EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|PERSIST)] [ENX]",
 		Arity: -2, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runIncrEx,
+		Notifies:  keyevent.Naming{Change: "incrby"},
 		KeyAccess: "RW access update", Summary: "Adds to a string's number within bounds, and may set its expiry.",
 		Since: "8.8.0", Group: "string", Complexity: "O(1)"},
 }

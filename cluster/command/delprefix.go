@@ -2,12 +2,15 @@ package command
 
 import (
 	"encoding/binary"
+
+	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
 // DelPrefix removes all keys that begin with a prefix. Its Run is for transactions and scripts, where
 // all changes go into one event. Otherwise the front end runs it in steps (see RangeStep).
 var DelPrefix = &Spec{Name: "delprefix", Syntax: "prefix",
 	Arity: 2, Flags: Write | Barrier, Scope: ScopeNamespace, Gather: GatherSum, Run: runDelPrefix,
+	Effect: ReplacesKey | Flushes, Notifies: keyevent.Naming{Silent: true},
 	Categories: []string{"keyspace", "dangerous"},
 	Tips:       []string{"request_policy:all_shards", "response_policy:agg_sum"},
 	Summary:    "Removes all keys that begin with a prefix.", Since: "1.0.0", Group: "generic",

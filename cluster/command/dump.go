@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 	"github.com/zankv/zankv/cluster/command/rdb"
 	"github.com/zankv/zankv/cluster/store/jsondoc"
 )
@@ -16,7 +17,9 @@ var dumps = []*Spec{
 		Tips: []string{"nondeterministic_output"}, KeyAccess: "RO access",
 		Summary: "Returns a key's value in Redis's serialised form.", Since: "2.6.0", Group: "generic", Complexity: "O(N), N being the size of the value"},
 	{Name: "restore", Syntax: "key ttl serialized-value [REPLACE@3.0.0] [ABSTTL@5.0.0] [IDLETIME seconds@5.0.0] [FREQ frequency@5.0.0]",
-		Arity: -4, Flags: Write | DenyOOM, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runRestore, Categories: []string{"keyspace", "dangerous"},
+		Effect:   ReplacesKey | CopiesKey,
+		Notifies: keyevent.Naming{Change: "restore", Class: keyevent.Generic, Replaces: true},
+		Arity:    -4, Flags: Write | DenyOOM, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runRestore, Categories: []string{"keyspace", "dangerous"},
 		WholeKey: true, KeyAccess: "OW update", Summary: "Makes a key of a value in Redis's serialised form.", Since: "2.6.0", Group: "generic", Complexity: "O(N log N), N being the number of elements"},
 }
 

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
 const (
@@ -17,6 +18,7 @@ const (
 var geos = []*Spec{
 	{Name: "geoadd", Syntax: "key [condition=(NX|XX)@6.2.0] [change=CH@6.2.0] longitude_latitude_member=(longitude latitude member)...",
 		Arity: -5, Flags: Write | DenyOOM, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runGeoAdd,
+		Effect:    UpdatesElements,
 		KeyAccess: "RW update", Summary: "Gives members their places, adding those that aren't there.", Since: "3.2.0", Group: "geo", Complexity: "O(log(N)) for each member, N being the number of members"},
 	{Name: "geopos", Syntax: "key member...",
 		Arity: -2, Flags: ReadOnly | ManyRows, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runGeoPos,
@@ -32,10 +34,12 @@ var geos = []*Spec{
 		KeyAccess: "RO access", Summary: "Finds the members within a circle or a box.", Since: "6.2.0", Group: "geo", Complexity: geoRadiusComplexity},
 	{Name: "geosearchstore", Syntax: "destination source from=(FROMMEMBER member|longitude_latitude=FROMLONLAT (longitude latitude)) by=(circle=(BYRADIUS radius unit=(M|KM|FT|MI))|box=(BYBOX width height unit=(M|KM|FT|MI))) [order=(ASC|DESC)] [count=(COUNT count [ANY])] [STOREDIST]",
 		Arity: -8, Flags: Write | DenyOOM, FirstKey: 1, LastKey: 2, KeyStep: 1, Scope: ScopeKeys, Run: runGeoSearch,
+		Effect: ReplacesKey, Notifies: keyevent.Naming{Change: "geosearchstore"},
 		KeySpecs: []KeySpec{{Access: storeAccess, Index: 1}, {Access: readAccess, Index: 2}},
 		Summary:  "Finds the members within a circle or a box, and stores them as a sorted set.", Since: "6.2.0", Group: "geo", Complexity: geoRadiusComplexity},
 	{Name: "georadius", Syntax: "key longitude latitude radius unit=(M|KM|FT|MI) [WITHCOORD] [WITHDIST] [WITHHASH] [count=(COUNT count [ANY@6.2.0])] [order=(ASC|DESC)] [STORE key] [STOREDIST key]",
 		Arity: -6, Flags: Write | DenyOOM | MovableKeys, FirstKey: 1, LastKey: 1, KeyStep: 1, MoreKeys: geoStoreKeys, Scope: ScopeKeys, Run: runGeoSearch,
+		Effect: ReplacesKey, Notifies: keyevent.Naming{Change: "georadiusstore"},
 		KeySpecs: []KeySpec{{Access: readAccess, Index: 1},
 			{Access: storeAccess, Keyword: "STORE", From: 6}, {Access: storeAccess, Keyword: "STOREDIST", From: 6}},
 		Summary: "Finds the members within a circle around a place, and may store them.", Since: "3.2.0", Group: "geo", Complexity: geoRadiusComplexity,
@@ -46,6 +50,7 @@ var geos = []*Spec{
 		DeprecatedSince: "6.2.0", ReplacedBy: "`GEOSEARCH` with the `BYRADIUS` argument"},
 	{Name: "georadiusbymember", Syntax: "key member radius unit=(M|KM|FT|MI) [WITHCOORD] [WITHDIST] [WITHHASH] [count=(COUNT count [ANY])] [order=(ASC|DESC)] [STORE key] [STOREDIST key]",
 		Arity: -5, Flags: Write | DenyOOM | MovableKeys, FirstKey: 1, LastKey: 1, KeyStep: 1, MoreKeys: geoStoreKeys, Scope: ScopeKeys, Run: runGeoSearch,
+		Effect: ReplacesKey, Notifies: keyevent.Naming{Change: "georadiusstore"},
 		KeySpecs: []KeySpec{{Access: readAccess, Index: 1},
 			{Access: storeAccess, Keyword: "STORE", From: 5}, {Access: storeAccess, Keyword: "STOREDIST", From: 5}},
 		Summary: "Finds the members within a circle around a member, and may store them.", Since: "3.2.0", Group: "geo", Complexity: geoRadiusComplexity,

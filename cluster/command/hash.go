@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
 // hashes are the commands on hashes.
@@ -14,25 +15,32 @@ var hashes = slices.Concat(plainHashes, randomHashes, hashExpiries)
 var plainHashes = []*Spec{
 	{Name: "hset", Syntax: "key field_value=(field value)...",
 		Arity: -4, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runHSet,
+		Effect:    OverwritesElements | LogsAllElements,
 		KeyAccess: "RW update", Summary: "Writes fields of a hash.", Since: "2.0.0", Group: "hash", Complexity: "O(N), N being the number of fields"},
 	{Name: "hsetnx", Syntax: "key field value",
 		Arity: 4, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runHSetNX,
+		Effect:    UpdatesElements | LogsAllElements,
 		KeyAccess: "RW insert", Summary: "Writes a field of a hash unless it exists.", Since: "2.0.0", Group: "hash", Complexity: "O(1)"},
 	{Name: "hmset", Syntax: "key field_value=(field value)...",
 		Arity: -4, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runHMSet,
+		Effect:    OverwritesElements | LogsAllElements,
 		KeyAccess: "RW update", Summary: "Writes fields of a hash.", Since: "2.0.0", Group: "hash", Complexity: "O(N), N being the number of fields",
 		DeprecatedSince: "4.0.0", ReplacedBy: "`HSET` with multiple field-value pairs"},
 	{Name: "hdel", Syntax: "key field...",
 		Arity: -3, Flags: Write | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runHDel,
+		Effect:    OverwritesElements,
 		KeyAccess: "RW delete", Summary: "Removes fields of a hash, and the key with the last of them.", Since: "2.0.0", Group: "hash", Complexity: "O(N), N being the number of fields"},
 	{Name: "hgetdel", Syntax: "key fields=FIELDS (numfields:integer field...)",
 		Arity: -5, Flags: Write | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runHGetDel,
+		Effect:    OverwritesElements,
 		KeyAccess: "RW access delete", Summary: "Removes fields of a hash and returns their values.", Since: "8.0.0", Group: "hash", Complexity: "O(N), N being the number of fields"},
 	{Name: "hincrby", Syntax: "key field increment",
 		Arity: 4, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runHIncrBy,
+		Effect: AddsToElement, Notifies: keyevent.Naming{Change: "hincrby"},
 		KeyAccess: "RW access update", Summary: "Adds to a field's integer.", Since: "2.0.0", Group: "hash", Complexity: "O(1)"},
 	{Name: "hincrbyfloat", Syntax: "key field increment:double",
 		Arity: 4, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runHIncrByFloat,
+		Effect: AddsToElement, Notifies: keyevent.Naming{Change: "hincrbyfloat"},
 		KeyAccess: "RW access update", Summary: "Adds to a field's number, fractions included.", Since: "2.6.0", Group: "hash", Complexity: "O(1)"},
 	{Name: "hget", Syntax: "key field",
 		Arity: 3, Flags: ReadOnly | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runHGet,

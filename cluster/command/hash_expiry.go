@@ -2,6 +2,7 @@ package command
 
 import (
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
 // A field's value and its expiry are one register (cdc/event, field.go). A field that has expired is absent to
@@ -14,14 +15,18 @@ import (
 var hashExpiries = []*Spec{
 	{Name: "hexpire", Syntax: "key seconds [condition=(NX|XX|GT|LT)] [fields=FIELDS (numfields:integer field...)]",
 		Arity: -3, Flags: Write | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: forWholeHash(3, 6, (*Context).typedExpire, func(c *Context) error { return c.expireFields(1000, c.Now) }),
+		Effect: SetsFieldExpiry, Notifies: keyevent.Naming{Expires: true},
 		KeyAccess: "RW update", Summary: "Sets the time to live of fields in seconds. Without FIELDS, that of the whole hash.", Since: "7.4.0", Group: "hash", Complexity: "O(N), N being the number of fields"},
 	{Name: "hpexpire", Syntax: "key milliseconds [condition=(NX|XX|GT|LT)] fields=FIELDS (numfields:integer field...)",
+		Effect: SetsFieldExpiry, Notifies: keyevent.Naming{Expires: true},
 		Arity: -6, Flags: Write | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: func(c *Context) error { return c.expireFields(1, c.Now) },
 		KeyAccess: "RW update", Summary: "Sets the time to live of fields in milliseconds.", Since: "7.4.0", Group: "hash", Complexity: "O(N), N being the number of fields"},
 	{Name: "hexpireat", Syntax: "key unix-time-seconds [condition=(NX|XX|GT|LT)] fields=FIELDS (numfields:integer field...)",
+		Effect: SetsFieldExpiry, Notifies: keyevent.Naming{Expires: true},
 		Arity: -6, Flags: Write | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: func(c *Context) error { return c.expireFields(1000, 0) },
 		KeyAccess: "RW update", Summary: "Sets when fields expire, in seconds since 1970.", Since: "7.4.0", Group: "hash", Complexity: "O(N), N being the number of fields"},
 	{Name: "hpexpireat", Syntax: "key unix-time-milliseconds [condition=(NX|XX|GT|LT)] fields=FIELDS (numfields:integer field...)",
+		Effect: SetsFieldExpiry, Notifies: keyevent.Naming{Expires: true},
 		Arity: -6, Flags: Write | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: func(c *Context) error { return c.expireFields(1, 0) },
 		KeyAccess: "RW update", Summary: "Sets when fields expire, in milliseconds since 1970.", Since: "7.4.0", Group: "hash", Complexity: "O(N), N being the number of fields"},
 	{Name: "httl", Syntax: "key [fields=FIELDS (numfields:integer field...)]",
@@ -38,12 +43,15 @@ var hashExpiries = []*Spec{
 		KeyAccess: "RO access", Summary: "Returns when fields expire, in milliseconds since 1970.", Since: "7.4.0", Group: "hash", Complexity: "O(N), N being the number of fields"},
 	{Name: "hpersist", Syntax: "key [fields=FIELDS (numfields:integer field...)]",
 		Arity: -2, Flags: Write | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: forWholeHash(2, 5, (*Context).typedPersist, runHPersist),
+		Effect: SetsFieldExpiry, Notifies: keyevent.Naming{Expires: true},
 		KeyAccess: "RW update", Summary: "Takes the expiry of fields away. Without FIELDS, that of the whole hash.", Since: "7.4.0", Group: "hash", Complexity: "O(N), N being the number of fields"},
 	{Name: "hgetex", Syntax: "key [expiration=(EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|PERSIST)] fields=FIELDS (numfields:integer field...)",
 		Arity: -5, Flags: Write | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runHGetEx,
+		Effect: SetsFieldExpiry, Notifies: keyevent.Naming{Expires: true},
 		KeyAccess: "RW access update", Summary: "Returns the values of fields, and may set or remove their expiry.", Since: "8.0.0", Group: "hash", Complexity: "O(N), N being the number of fields"},
 	{Name: "hsetex", Syntax: "key [key-condition=(NX|XX)] [condition=(FNX|FXX)] [expiration=(EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL)] fields=FIELDS (numfields:integer data=(field value)...)",
 		Arity: -6, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runHSetEx,
+		Effect: UpdatesElements, Notifies: keyevent.Naming{Change: "hset", Expires: true},
 		KeyAccess: "RW update", Summary: "Writes fields, and may set their expiry.", Since: "8.0.0", Group: "hash", Complexity: "O(N), N being the number of fields"},
 }
 

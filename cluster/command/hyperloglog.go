@@ -1,5 +1,7 @@
 package command
 
+import "github.com/zankv/zankv/cluster/command/keyevent"
+
 // hyperLogLogs are the commands that estimate the number of distinct elements.
 //
 // A HyperLogLog is a string in Redis's own format, so that GET, SET, DUMP and RESTORE can move it
@@ -8,6 +10,7 @@ package command
 var hyperLogLogs = []*Spec{
 	{Name: "pfadd", Syntax: "key [element...]",
 		Arity: -2, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runPFAdd,
+		Notifies:  keyevent.Naming{Change: "pfadd"},
 		KeyAccess: "RW insert", Summary: "Adds elements to a HyperLogLog, which it makes if need be.", Since: "2.8.9", Group: "hyperloglog", Complexity: "O(1) for each element"},
 	{Name: "pfcount", Syntax: "key...",
 		Arity: -2, Flags: ReadOnly, FirstKey: 1, LastKey: -1, KeyStep: 1, Scope: ScopeKeys, Run: runPFCount,
@@ -15,6 +18,7 @@ var hyperLogLogs = []*Spec{
 		Summary: "Estimates how many distinct elements one or several HyperLogLogs have seen.", Since: "2.8.9", Group: "hyperloglog", Complexity: "O(1) for one key, O(N) for N keys, with a large constant"},
 	{Name: "pfmerge", Syntax: "destkey sourcekey...",
 		Arity: -2, Flags: Write | DenyOOM, FirstKey: 1, LastKey: -1, KeyStep: 1, Scope: ScopeKeys, Run: runPFMerge,
+		Notifies: keyevent.Naming{Change: "pfadd"},
 		KeySpecs: []KeySpec{{Access: "RW access insert", Index: 1}, {Access: readAccess, Index: 2, Last: -1}},
 		Summary:  "Merges HyperLogLogs into one.", Since: "2.8.9", Group: "hyperloglog", Complexity: "O(N), N being the number of keys, with a large constant"},
 }

@@ -33,11 +33,14 @@ func jsonExpected(want string, got []byte) string {
 // jsons are the commands of RedisJSON, and json.keyexists and json.mkget of ZanKV. A document is the
 // value of its key, as a string is. A change of a part writes the whole document.
 var jsons = []*Spec{
-	jsonSpec("json.set", "key path value [condition=(NX|XX)] [FORMAT format]", -4, Write|DenyOOM, runJSONSet, "RW update", "Writes a JSON document, or a part of it."),
+	jsonSpec("json.set", "key path value [condition=(NX|XX)] [FORMAT format]", -4, Write|DenyOOM, runJSONSet, "RW update", "Writes a JSON document, or a part of it.").
+		withEffect(ReplacesKey | ReplacesDocument),
 	jsonSpec("json.merge", "key path value", 4, Write|DenyOOM, runJSONMerge, "RW update", "Merges JSON into a document: null removes members."),
 	jsonSpec("json.get", "key [INDENT indent] [NEWLINE newline] [SPACE space] [path...]", -2, ReadOnly, runJSONGet, "RO access", "Returns parts of a JSON document."),
-	jsonSpec("json.del", "key [path]", -2, Write, runJSONDel, "RW delete", "Removes parts of a JSON document, or all of it."),
-	jsonSpec("json.forget", "key [path]", -2, Write, runJSONDel, "RW delete", "Removes parts of a JSON document, or all of it."),
+	jsonSpec("json.del", "key [path]", -2, Write, runJSONDel, "RW delete", "Removes parts of a JSON document, or all of it.").
+		withEffect(ReplacesKey),
+	jsonSpec("json.forget", "key [path]", -2, Write, runJSONDel, "RW delete", "Removes parts of a JSON document, or all of it.").
+		withEffect(ReplacesKey),
 	jsonSpec("json.type", "key [path]", -2, ReadOnly, runJSONType, "RO access", "Returns the types of values."),
 	jsonSpec("json.numincrby", "key path value", 4, Write|DenyOOM, runJSONIncrease, "RW access update", "Adds to numbers."),
 	jsonSpec("json.nummultby", "key path value", 4, Write|DenyOOM, runJSONMultiply, "RW access update", "Multiplies numbers."),
@@ -62,6 +65,7 @@ var jsons = []*Spec{
 	jsonsSpec("json.mget", "Returns parts of several JSON documents."),
 	jsonsSpec("json.mkget", "Returns parts of several JSON documents. ZanKV's own name for JSON.MGET."),
 	{Name: "json.mset", Syntax: "document=(key path value)...", Arity: -4, Flags: Write | DenyOOM, FirstKey: 1, LastKey: -1, KeyStep: 3, Scope: ScopeKeys, Run: runJSONMSet,
+		Effect:    ReplacesKey | ReplacesDocument | WritesKeysRead,
 		KeyAccess: "RW update", Summary: "Writes several JSON documents, or parts of them.", Since: "2.6.0", Group: "json", Complexity: "O(N), N being the size of the documents"},
 }
 

@@ -7,20 +7,25 @@ import (
 	"github.com/zankv/zankv/cdc/base/database"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cdc/event/glob"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
 // keyOperations are the commands that rename, copy or list keys, and FLUSHALL.
 var keyOperations = []*Spec{
 	{Name: "rename", Syntax: "key newkey",
-		Arity: 3, Flags: Write, FirstKey: 1, LastKey: 2, KeyStep: 1, Scope: ScopeKeys, Run: func(c *Context) error { return c.rename(true) },
+		Effect:   ReplacesKey | MovesData,
+		Notifies: keyevent.Naming{Change: "rename_to", Class: keyevent.Generic, Moves: true, Replaces: true},
+		Arity:    3, Flags: Write, FirstKey: 1, LastKey: 2, KeyStep: 1, Scope: ScopeKeys, Run: func(c *Context) error { return c.rename(true) },
 		KeySpecs: []KeySpec{{Access: popAccess, Index: 1}, {Access: storeAccess, Index: 2}},
 		Summary:  "Gives a key another name, in the place of a key that has it.", Since: "1.0.0", Group: "generic", Complexity: "O(N), N being the number of elements"},
 	{Name: "renamenx", Syntax: "key newkey",
+		Effect: MovesData, Notifies: keyevent.Naming{Change: "rename_to", Class: keyevent.Generic, Moves: true},
 		Arity: 3, Flags: Write | Fast, FirstKey: 1, LastKey: 2, KeyStep: 1, Scope: ScopeKeys, Run: func(c *Context) error { return c.rename(false) },
 		KeySpecs: []KeySpec{{Access: popAccess, Index: 1}, {Access: "OW insert", Index: 2}},
 		Summary:  "Gives a key another name, unless a key has it.", Since: "1.0.0", Group: "generic", Complexity: "O(N), N being the number of elements"},
 	{Name: "copy", Syntax: "source destination [DB destination-db] [REPLACE]",
 		Arity: -3, Flags: Write | DenyOOM, FirstKey: 1, LastKey: 2, KeyStep: 1, Scope: ScopeKeys, Run: runCopy,
+		Effect: ReplacesKey, Notifies: keyevent.Naming{Change: "copy_to", Class: keyevent.Generic, Replaces: true},
 		KeySpecs: []KeySpec{{Access: readAccess, Index: 1}, {Access: storeAccess, Index: 2}},
 		Summary:  "Copies a key's value and expiry to another key.", Since: "6.2.0", Group: "generic", Complexity: "O(N), N being the number of elements"},
 	{Name: "keys", Syntax: "pattern",
@@ -29,6 +34,7 @@ var keyOperations = []*Spec{
 		Summary: "Returns the keys that match a pattern.", Since: "1.0.0", Group: "generic", Complexity: "O(N), N being the number of keys that begin as the pattern does"},
 	{Name: "flushall", Syntax: "[async=(ASYNC@4.0.0|SYNC@6.2.0)]",
 		Arity: -1, Flags: Write | Barrier, Scope: ScopeNamespace, Gather: GatherOK, Run: runFlushDB,
+		Effect: ReplacesKey | Flushes, Notifies: keyevent.Naming{Silent: true},
 		BeginsAgain: countsNothing,
 		Categories:  []string{"keyspace", "dangerous"}, Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 		Summary: "Removes all keys of the namespace.", Since: "1.0.0", Group: "server", Complexity: "O(1), or O(N) for N keys in a namespace that replicates"},

@@ -1,5 +1,7 @@
 package command
 
+import "github.com/zankv/zankv/cluster/command/keyevent"
+
 // keyspaces are the commands on a whole namespace. Each Run does one partition's part.
 var keyspaces = []*Spec{
 	{Name: "scan", Syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type@6.0.0]",
@@ -14,6 +16,7 @@ var keyspaces = []*Spec{
 		Summary: "Returns the number of keys.", Since: "1.0.0", Group: "server", Complexity: "O(1)"},
 	{Name: "flushdb", Syntax: "[async=(ASYNC@4.0.0|SYNC@6.2.0)]",
 		Arity: -1, Flags: Write | Barrier, Scope: ScopeNamespace, Gather: GatherOK, Run: runFlushDB,
+		Effect: ReplacesKey | Flushes, Notifies: keyevent.Naming{Silent: true},
 		BeginsAgain: countsNothing,
 		Categories:  []string{"keyspace", "dangerous"}, Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 		Summary: "Removes all keys.", Since: "1.0.0", Group: "server", Complexity: "O(1), or O(N) for N keys in a namespace that replicates"},

@@ -1,5 +1,7 @@
 package command
 
+import "github.com/zankv/zankv/cluster/command/keyevent"
+
 // lists are the commands on lists.
 var lists = []*Spec{
 	{Name: "lpush", Syntax: "key element...",
@@ -40,6 +42,7 @@ var lists = []*Spec{
 		Since: "1.0.0", Group: "list", Complexity: "O(S+N), S being what LINDEX needs to find the first and N the number of items"},
 	{Name: "ltrim", Syntax: "key start stop",
 		Arity: 4, Flags: Write, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runLTrim,
+		Notifies:  keyevent.Naming{Change: "ltrim", Empties: true},
 		KeyAccess: "RW delete", Summary: "Keeps the items of a list between two indexes and removes the others.",
 		Since: "1.0.0", Group: "list", Complexity: "O(N), N being the number of items removed; at most the number of those that stay, if they are fewer"},
 	{Name: "lset", Syntax: "key index element",
@@ -60,11 +63,13 @@ var lists = []*Spec{
 		Since: "6.0.6", Group: "list", Complexity: "O(N), N being the number of items looked at"},
 	{Name: "lmove", Syntax: "source destination wherefrom=(LEFT|RIGHT) whereto=(LEFT|RIGHT)",
 		Arity: 5, Flags: Write | DenyOOM, FirstKey: 1, LastKey: 2, KeyStep: 1, Scope: ScopeKeys, Run: runLMove,
+		Effect: MovesData, Notifies: keyevent.Naming{Moves: true},
 		KeySpecs: []KeySpec{{Access: popAccess, Index: 1}, {Access: "RW insert", Index: 2}},
 		Summary:  "Takes an item off one end of a list, puts it to an end of another or the same, and returns it.",
 		Since:    "6.2.0", Group: "list", Complexity: "O(1)"},
 	{Name: "rpoplpush", Syntax: "source destination",
 		Arity: 3, Flags: Write | DenyOOM, FirstKey: 1, LastKey: 2, KeyStep: 1, Scope: ScopeKeys, Run: runRPopLPush,
+		Effect: MovesData, Notifies: keyevent.Naming{Moves: true},
 		KeySpecs:        []KeySpec{{Access: popAccess, Index: 1}, {Access: "RW insert", Index: 2}},
 		DeprecatedSince: "6.2.0", ReplacedBy: "`LMOVE` with the `RIGHT` and `LEFT` arguments",
 		Summary: "Takes the last item off a list, puts it in front of another or the same, and returns it.",
@@ -83,11 +88,13 @@ var lists = []*Spec{
 		Since: "2.0.0", Group: "list", Complexity: "O(N), N being the number of keys"},
 	{Name: "blmove", Syntax: "source destination wherefrom=(LEFT|RIGHT) whereto=(LEFT|RIGHT) timeout",
 		Arity: 6, Flags: Write | DenyOOM | Blocking, FirstKey: 1, LastKey: 2, KeyStep: 1, Scope: ScopeKeys, Run: runBLMove,
+		Effect: MovesData, Notifies: keyevent.Naming{Moves: true},
 		KeySpecs: []KeySpec{{Access: popAccess, Index: 1}, {Access: "RW insert", Index: 2}},
 		Summary:  "LMOVE that waits for an item.",
 		Since:    "6.2.0", Group: "list", Complexity: "O(1)"},
 	{Name: "brpoplpush", Syntax: "source destination timeout",
 		Arity: 4, Flags: Write | DenyOOM | Blocking, FirstKey: 1, LastKey: 2, KeyStep: 1, Scope: ScopeKeys, Run: runBRPopLPush,
+		Effect: MovesData, Notifies: keyevent.Naming{Moves: true},
 		KeySpecs:        []KeySpec{{Access: popAccess, Index: 1}, {Access: "RW insert", Index: 2}},
 		DeprecatedSince: "6.2.0", ReplacedBy: "`BLMOVE` with the `RIGHT` and `LEFT` arguments",
 		Summary: "RPOPLPUSH that waits for an item.",

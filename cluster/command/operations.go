@@ -96,7 +96,8 @@ var operations = []*Spec{
 		Refusal: "ERR SWAPDB is not allowed in cluster mode",
 		Summary: "Refused: each database is a namespace of its own.", Since: "4.0.0", Group: "server", Complexity: "O(1)"},
 	{Name: "move", Syntax: "key db",
-		Arity: 3, Flags: Write | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeConnection, KeyAccess: "RW access update",
+		Effect: MovesData,
+		Arity:  3, Flags: Write | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeConnection, KeyAccess: "RW access update",
 		Refusal: "ERR MOVE is not allowed in cluster mode",
 		Summary: "Refused: each database is a namespace of its own.", Since: "1.0.0", Group: "generic", Complexity: "O(1)"},
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
 // combinedSets are the commands that combine sets.
@@ -22,6 +23,7 @@ var combinedSets = []*Spec{
 		KeyAccess: "RO access", Summary: "Returns how many members several sets have in common, up to a limit.", Since: "7.0.0", Group: "set",
 		Complexity: "O(N*M), N being the size of the smallest set and M the number of sets"},
 	{Name: "sinterstore", Syntax: "destination key...",
+		Effect: ReplacesKey, Notifies: keyevent.Naming{Change: "sinterstore"},
 		Arity: -3, Flags: Write | DenyOOM, FirstKey: 1, LastKey: -1, KeyStep: 1, Scope: ScopeKeys, Run: func(c *Context) error { return c.storeCombined(interSets) },
 		KeySpecs: []KeySpec{{Access: "RW update", Index: 1}, {Access: readAccess, Index: 2, Last: -1}},
 		Summary:  "Stores the members that several sets have in common under a key.", Since: "1.0.0", Group: "set",
@@ -32,6 +34,7 @@ var combinedSets = []*Spec{
 		Summary: "Returns the members that any of several sets has.", Since: "1.0.0", Group: "set",
 		Complexity: "O(N*log(M)), N being the number of members of all sets and M the number of sets"},
 	{Name: "sunionstore", Syntax: "destination key...",
+		Effect: ReplacesKey, Notifies: keyevent.Naming{Change: "sunionstore"},
 		Arity: -3, Flags: Write | DenyOOM, FirstKey: 1, LastKey: -1, KeyStep: 1, Scope: ScopeKeys, Run: func(c *Context) error { return c.storeCombined(uniteSets) },
 		KeySpecs: []KeySpec{{Access: storeAccess, Index: 1}, {Access: readAccess, Index: 2, Last: -1}},
 		Summary:  "Stores the members that any of several sets has under a key.", Since: "1.0.0", Group: "set",
@@ -42,6 +45,7 @@ var combinedSets = []*Spec{
 		Summary: "Returns the members that the first of several sets has and none of the others.", Since: "1.0.0", Group: "set",
 		Complexity: "O(N), N being the number of members of all sets"},
 	{Name: "sdiffstore", Syntax: "destination key...",
+		Effect: ReplacesKey, Notifies: keyevent.Naming{Change: "sdiffstore"},
 		Arity: -3, Flags: Write | DenyOOM, FirstKey: 1, LastKey: -1, KeyStep: 1, Scope: ScopeKeys, Run: func(c *Context) error { return c.storeCombined(subtractSets) },
 		KeySpecs: []KeySpec{{Access: storeAccess, Index: 1}, {Access: readAccess, Index: 2, Last: -1}},
 		Summary:  "Stores the members that the first of several sets has and none of the others under a key.", Since: "1.0.0", Group: "set",

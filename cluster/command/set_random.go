@@ -5,13 +5,15 @@ import (
 	"math"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
 // randomSets are the set commands that choose members at random.
 var randomSets = []*Spec{
 	{Name: "spop", Syntax: "key [count@3.2.0]",
 		Arity: -2, Flags: Write | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runSPop,
-		Tips: []string{"nondeterministic_output"}, KeyAccess: "RW access delete",
+		Notifies: keyevent.Naming{Change: "spop", Empties: true},
+		Tips:     []string{"nondeterministic_output"}, KeyAccess: "RW access delete",
 		Summary: "Removes members of a set that are chosen at random, and returns them.", Since: "1.0.0", Group: "set", Complexity: randomComplexity},
 	{Name: "srandmember", Syntax: "key [count@2.6.0]",
 		Arity: -2, Flags: ReadOnly | ManyRows, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runSRandMember,

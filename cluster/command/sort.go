@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
 // sorts are SORT and SORT_RO. SORT is a barrier: it reads keys whose names BY and GET form while it
@@ -11,6 +12,7 @@ import (
 var sorts = []*Spec{
 	{Name: "sort", Syntax: "key [BY pattern#1] [offset_count=LIMIT (offset count)] [GET pattern#1]... [order=(ASC|DESC)] [sorting=ALPHA] [STORE destination#2]",
 		Arity: -2, Flags: Write | DenyOOM | ManyRows | MovableKeys | Barrier, FirstKey: 1, LastKey: 1, KeyStep: 1, MoreKeys: sortKeys, Scope: ScopeKeys, Run: runSort,
+		Effect: ReplacesKey, Notifies: keyevent.Naming{Change: "sortstore"},
 		KeySpecs: []KeySpec{{Access: readAccess, Index: 1},
 			{Access: readAccess, Unknown: true, Notes: "For the optional BY/GET keyword. It is marked 'unknown' because the key names derive from the content of the key we sort"},
 			{Access: storeAccess, Unknown: true, Notes: "For the optional STORE keyword. It is marked 'unknown' because the keyword can appear anywhere in the argument array"}},

@@ -38,7 +38,9 @@ func TestGroupRemovalAmongOthers(t *testing.T) {
 				t.Fatalf("%s: page %d: %v, %d mutations", c.line, page, err, len(e.Store.Emitted))
 			}
 			e.Store.Emitted[0].Command, ctx.Resume = spec.Name, ctx.More
-			classes.Notify(0, e.Store.Emitted, 0, 0, func(_, name []byte) { heard = append(heard, string(name)) })
+			classes.Notify(0, e.Store.Emitted, 0, 0, command.NamingOf, func(_, name []byte) {
+				heard = append(heard, string(name))
+			})
 		}
 		if got := string(ctx.Reply.Buf); got != c.reply || !slices.Equal(heard, []string{c.heard}) {
 			t.Errorf("%s: %q, want %q; notified %q", c.line, got, c.reply, heard)

@@ -1,5 +1,7 @@
 package command
 
+import "github.com/zankv/zankv/cluster/command/keyevent"
+
 // streams are the commands on streams. Their files begin with stream. The front end answers XREAD and
 // XRANGE itself if a key names a partition's change events (see stream_cdc.go), and
 // stream_feed.go has their consumer groups.
@@ -28,6 +30,7 @@ var streams = []*Spec{
 		Complexity: "O(M), M being the entries returned"}),
 	{Name: "xdel", Syntax: "key id...",
 		Arity: -3, Flags: Write | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runXDel,
+		Notifies:  keyevent.Naming{Change: "xdel"},
 		KeyAccess: "RW delete", Summary: "Removes entries from a stream and returns how many there were.", Since: "5.0.0", Group: "stream",
 		Complexity: "O(1) for each entry"},
 	{Name: "xdelex", Syntax: "key " + deletionSyntax,
@@ -44,33 +47,40 @@ var streams = []*Spec{
 		Since: "8.8.0", Group: "stream", Complexity: "O(1) for each entry"},
 	{Name: "xtrim", Syntax: "key trim=(strategy=(MAXLEN|MINID@6.2.0) [operator=(equal==|approximately=~)] threshold [LIMIT count@6.2.0]) [condition=(KEEPREF|DELREF|ACKED)@8.2.0]",
 		Arity: -4, Flags: Write, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runXTrim,
-		Tips: []string{"nondeterministic_output"}, KeyAccess: "RW delete",
+		Notifies: keyevent.Naming{Change: "xtrim"},
+		Tips:     []string{"nondeterministic_output"}, KeyAccess: "RW delete",
 		Summary: "Removes the oldest entries of a stream.", Since: "5.0.0", Group: "stream", Complexity: "O(N), N being the entries removed"},
 	{Name: "xsetid", Syntax: "key last-id [ENTRIESADDED entries-added:integer@7.0.0] [MAXDELETEDID max-deleted-id@7.0.0]",
 		Arity: -3, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runXSetID,
+		Notifies:  keyevent.Naming{Change: "xsetid"},
 		KeyAccess: "RW update", Summary: "Sets the last id of a stream.", Since: "5.0.0", Group: "stream", Complexity: "O(1)"},
 	{Name: "xgroup", Arity: -2, Scope: ScopeConnection, Summary: "Commands about consumer groups.", Since: "5.0.0", Group: "stream", Complexity: "Depends on subcommand.", Subcommands: []*Spec{
 		{Name: "xgroup|create", Syntax: "key group id-selector=(id|new-id=$) [MKSTREAM] [ENTRIESREAD entries-read:integer@7.0.0]",
 			Arity: -5, Flags: Write | DenyOOM, FirstKey: 2, LastKey: 2, KeyStep: 1, Scope: ScopeKeys, Run: runXGroupCreate,
+			Notifies:  keyevent.Naming{Change: "xgroup-create"},
 			KeyAccess: "RW insert", Summary: "Creates a consumer group.", Since: "5.0.0", Group: "stream", Complexity: "O(1)"},
 		{Name: "xgroup|createconsumer", Syntax: "key group consumer",
 			Arity: 5, Flags: Write | DenyOOM, FirstKey: 2, LastKey: 2, KeyStep: 1, Scope: ScopeKeys, Run: runXGroupCreateConsumer,
 			KeyAccess: "RW insert", Summary: "Creates a consumer in a group.", Since: "6.2.0", Group: "stream", Complexity: "O(1)"},
 		{Name: "xgroup|delconsumer", Syntax: "key group consumer",
 			Arity: 5, Flags: Write | ManyRows, FirstKey: 2, LastKey: 2, KeyStep: 1, Scope: ScopeKeys, Run: runXGroupDelConsumer,
+			Notifies:  keyevent.Naming{Change: "xgroup-delconsumer", Removes: keyevent.ConsumerRow},
 			KeyAccess: "RW delete", Summary: "Removes a consumer and returns how many entries it had pending.", Since: "5.0.0", Group: "stream", Complexity: "O(N), N being the pending entries"},
 		{Name: "xgroup|destroy", Syntax: "key group",
 			Arity: 4, Flags: Write | ManyRows, FirstKey: 2, LastKey: 2, KeyStep: 1, Scope: ScopeKeys, Run: runXGroupDestroy,
+			Notifies:    keyevent.Naming{Change: "xgroup-destroy", Removes: keyevent.GroupRow},
 			BeginsAgain: countsNothing,
 			KeyAccess:   "RW delete", Summary: "Removes a consumer group.", Since: "5.0.0", Group: "stream", Complexity: "O(N), N being the pending entries"},
 		{Name: "xgroup|help", Arity: 2, Flags: Loading | Stale, Scope: ScopeConnection,
 			Summary: "Lists the subcommands.", Since: "5.0.0", Group: "stream", Complexity: "O(1)"},
 		{Name: "xgroup|setid", Syntax: "key group id-selector=(id|new-id=$) [ENTRIESREAD entries-read:integer@7.0.0]",
 			Arity: -5, Flags: Write, FirstKey: 2, LastKey: 2, KeyStep: 1, Scope: ScopeKeys, Run: runXGroupSetID,
+			Notifies:  keyevent.Naming{Change: "xgroup-setid"},
 			KeyAccess: "RW update", Summary: "Sets the id up to which a group has read.", Since: "5.0.0", Group: "stream", Complexity: "O(1)"},
 	}},
 	mayWait(&Spec{Name: "xreadgroup", Syntax: "group-block=GROUP (group consumer) [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time:integer@8.4.0] [NOACK] streams=STREAMS (key... id...)",
 		Arity: -7, Flags: Write | Blocking | MovableKeys | ManyRows, Scope: ScopeKeys, Run: runXReadGroup, MoreKeys: xreadKeys,
+		Effect:   SeparateKeys,
 		KeySpecs: []KeySpec{{Access: readAccess, Keyword: "STREAMS", From: 4, Last: -1, Limit: 2}},
 		Summary:  "Delivers entries to a consumer of a group, and may wait for some.", Since: "5.0.0", Group: "stream",
 		Complexity: "O(M), M being the entries returned"}),

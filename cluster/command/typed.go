@@ -22,21 +22,24 @@ var typedFamilies = []struct {
 
 func typedSpecs() (specs []*Spec) {
 	for _, f := range typedFamilies {
-		one := func(name, syntax string, arity int, flags Flags, run func(*Context, event.Type) error, access, summary string) {
+		one := func(name, syntax string, arity int, flags Flags, run func(*Context, event.Type) error, access, summary string) *Spec {
 			specs = append(specs, &Spec{
 				Name: name, Syntax: syntax, Arity: arity, Flags: flags, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys,
 				Run: func(c *Context) error { return run(c, f.t) }, KeyAccess: access,
 				Summary: summary + " A command of ZanKV's own.", Since: "1.0.0", Group: f.group, Complexity: "O(1)",
 			})
+			return specs[len(specs)-1]
 		}
 		if f.t != event.TypeHash { // hash_expiry.go has those of hashes
-			one(f.letter+"expire", "key seconds", 3, Write|Fast, (*Context).typedExpire, "RW update", "Gives a "+f.noun+" a time to live in seconds.")
+			one(f.letter+"expire", "key seconds", 3, Write|Fast, (*Context).typedExpire, "RW update", "Gives a "+f.noun+" a time to live in seconds.").
+				withEffect(ReplacesKey)
 			one(f.letter+"persist", "key", 2, Write|Fast, (*Context).typedPersist, "RW update", "Takes a "+f.noun+"'s expiry away.")
 			one(f.letter+"ttl", "key", 2, ReadOnly|Fast, (*Context).typedTTL, "RO access", "Returns a "+f.noun+"'s time to live in seconds, -1 without one.")
 		}
 		one(f.letter+"keyexist", "key", 2, ReadOnly|Fast, (*Context).typedExists, "RO", "Says whether a "+f.noun+" is there.")
 		if f.t != event.TypeBitmap {
-			one(f.letter+"clear", "key", 2, Write|Fast, (*Context).typedClear, "RM delete", "Removes a "+f.noun+".")
+			one(f.letter+"clear", "key", 2, Write|Fast, (*Context).typedClear, "RM delete", "Removes a "+f.noun+".").
+				withEffect(ReplacesKey)
 		}
 		if f.fix {
 			one(f.letter+"fixkey", "key", 2, Write|Fast, (*Context).typedFix, "RW update", "Answers OK: the damage that it repaired in the original ZanKV can't occur.")
@@ -44,7 +47,8 @@ func typedSpecs() (specs []*Spec) {
 		if f.many {
 			specs = append(specs, &Spec{
 				Name: f.letter + "mclear", Syntax: "key...", Arity: -2, Flags: Write, FirstKey: 1, LastKey: -1, KeyStep: 1, Scope: ScopeKeys, Gather: GatherSum,
-				Run: func(c *Context) error { return c.typedClearMany(f.t) }, KeyAccess: "RM delete",
+				Effect: ReplacesKey | SeparateKeys,
+				Run:    func(c *Context) error { return c.typedClearMany(f.t) }, KeyAccess: "RM delete",
 				Summary: "Removes keys of this type and returns how many there were. A command of ZanKV's own.", Since: "1.0.0", Group: f.group, Complexity: "O(N), N being the number of keys",
 			})
 		}

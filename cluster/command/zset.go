@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
 // zsets are the commands on sorted sets. Their files begin with zset.
@@ -13,14 +14,17 @@ var zsets = slices.Concat(zsetMembers, zsetCounts, zsetRanges, zsetRemoves, zset
 var zsetMembers = []*Spec{
 	{Name: "zadd", Syntax: "key [condition=(NX|XX)@3.0.2] [comparison=(GT|LT)@6.2.0] [change=CH@3.0.2] [increment=INCR@3.0.2] score_member=(score member)...",
 		Arity: -4, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runZAdd,
+		Effect:    UpdatesElements,
 		KeyAccess: "RW update", Summary: "Gives members of a sorted set their scores, adding those that aren't in it.", Since: "1.2.0", Group: "sorted-set",
 		Complexity: "O(log(N)) for each member, N being the size of the sorted set"},
 	{Name: "zincrby", Syntax: "key increment member",
 		Arity: 4, Flags: Write | DenyOOM | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runZIncrBy,
+		Effect: AddsToElement, Notifies: keyevent.Naming{Change: "zincr"},
 		KeyAccess: "RW access update", Summary: "Adds to the score of a member of a sorted set.", Since: "1.2.0", Group: "sorted-set",
 		Complexity: "O(log(N)), N being the size of the sorted set"},
 	{Name: "zrem", Syntax: "key member...",
 		Arity: -3, Flags: Write | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runZRem,
+		Effect:    OverwritesElements,
 		KeyAccess: "RW delete", Summary: "Removes members of a sorted set and returns how many there were.", Since: "1.2.0", Group: "sorted-set",
 		Complexity: "O(M*log(N)), N being the size of the sorted set and M the number of members"},
 	{Name: "zscore", Syntax: "key member",

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
 const (
@@ -32,14 +33,17 @@ var zsetCombines = []*Spec{
 		KeyAccess: "RO access", Summary: "Counts the intersection of sorted sets, up to a limit.", Since: "7.0.0", Group: "sorted-set", Complexity: zinterComplexity},
 	{Name: "zunionstore", Syntax: "destination numkeys key... [WEIGHTS weight...] [aggregate=AGGREGATE (SUM|MIN|MAX|COUNT@8.8.0)]",
 		Arity: -4, Flags: Write | DenyOOM | MovableKeys, FirstKey: 1, LastKey: 1, KeyStep: 1, NumKeys: 2, Scope: ScopeKeys, Run: runZUnionStore,
+		Effect: ReplacesKey, Notifies: keyevent.Naming{Change: "zunionstore"},
 		KeySpecs: []KeySpec{{Access: storeAccess, Index: 1}, {Access: readAccess, Index: 2, NumKeys: true}},
 		Summary:  "Stores the union of sorted sets.", Since: "2.0.0", Group: "sorted-set", Complexity: zunionComplexity},
 	{Name: "zinterstore", Syntax: "destination numkeys key... [WEIGHTS weight...] [aggregate=AGGREGATE (SUM|MIN|MAX|COUNT@8.8.0)]",
 		Arity: -4, Flags: Write | DenyOOM | MovableKeys, FirstKey: 1, LastKey: 1, KeyStep: 1, NumKeys: 2, Scope: ScopeKeys, Run: runZInterStore,
+		Effect: ReplacesKey, Notifies: keyevent.Naming{Change: "zinterstore"},
 		KeySpecs: []KeySpec{{Access: storeAccess, Index: 1}, {Access: readAccess, Index: 2, NumKeys: true}},
 		Summary:  "Stores the intersection of sorted sets.", Since: "2.0.0", Group: "sorted-set", Complexity: zinterComplexity},
 	{Name: "zdiffstore", Syntax: "destination numkeys key...",
 		Arity: -4, Flags: Write | DenyOOM | MovableKeys, FirstKey: 1, LastKey: 1, KeyStep: 1, NumKeys: 2, Scope: ScopeKeys, Run: runZDiffStore,
+		Effect: ReplacesKey, Notifies: keyevent.Naming{Change: "zdiffstore"},
 		KeySpecs: []KeySpec{{Access: storeAccess, Index: 1}, {Access: readAccess, Index: 2, NumKeys: true}},
 		Summary:  "Stores what is in the first of several sorted sets and in no other.", Since: "6.2.0", Group: "sorted-set", Complexity: zdiffComplexity},
 }

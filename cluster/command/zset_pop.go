@@ -1,6 +1,9 @@
 package command
 
-import "github.com/zankv/zankv/cdc/event"
+import (
+	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command/keyevent"
+)
 
 const (
 	zpopComplexity     = "O(log(N)*M), N being the size of the sorted set and M the number of members popped"
@@ -11,9 +14,11 @@ const (
 var zsetPops = []*Spec{
 	{Name: "zpopmin", Syntax: "key [count]",
 		Arity: -2, Flags: Write | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runZPopMin,
+		Notifies:  keyevent.Naming{Change: "zpopmin", Empties: true},
 		KeyAccess: "RW access delete", Summary: "Removes the members with the lowest scores from a sorted set and returns them.", Since: "5.0.0", Group: "sorted-set", Complexity: zpopComplexity},
 	{Name: "zpopmax", Syntax: "key [count]",
 		Arity: -2, Flags: Write | Fast, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runZPopMax,
+		Notifies:  keyevent.Naming{Change: "zpopmax", Empties: true},
 		KeyAccess: "RW access delete", Summary: "Removes the members with the highest scores from a sorted set and returns them.", Since: "5.0.0", Group: "sorted-set", Complexity: zpopComplexity},
 	{Name: "zmpop", Syntax: "numkeys key... where=(MIN|MAX) [COUNT count]",
 		Arity: -4, Flags: Write | MovableKeys | RepliesKey, NumKeys: 1, Scope: ScopeKeys, Run: runZMPop,
@@ -21,10 +26,12 @@ var zsetPops = []*Spec{
 		Complexity: zpopMoreComplexity},
 	{Name: "bzpopmin", Syntax: "key... timeout",
 		Arity: -3, Flags: Write | Blocking | Fast | RepliesKey, FirstKey: 1, LastKey: -2, KeyStep: 1, Scope: ScopeKeys, Run: runBZPopMin,
+		Notifies:  keyevent.Naming{Change: "zpopmin", Empties: true},
 		KeyAccess: "RW access delete", Summary: "Removes the member with the lowest score from the first of several sorted sets that has any, and returns it. Waits until one has.", Since: "5.0.0", Group: "sorted-set",
 		Complexity: "O(log(N)), N being the size of the sorted set"},
 	{Name: "bzpopmax", Syntax: "key... timeout",
 		Arity: -3, Flags: Write | Blocking | Fast | RepliesKey, FirstKey: 1, LastKey: -2, KeyStep: 1, Scope: ScopeKeys, Run: runBZPopMax,
+		Notifies:  keyevent.Naming{Change: "zpopmax", Empties: true},
 		KeyAccess: "RW access delete", Summary: "Removes the member with the highest score from the first of several sorted sets that has any, and returns it. Waits until one has.", Since: "5.0.0", Group: "sorted-set",
 		Complexity: "O(log(N)), N being the size of the sorted set"},
 	{Name: "bzmpop", Syntax: "timeout numkeys key... where=(MIN|MAX) [COUNT count]",

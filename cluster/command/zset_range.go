@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
 const (
@@ -42,6 +43,7 @@ var zsetRanges = []*Spec{
 		DeprecatedSince: zrangeDeprecation, ReplacedBy: "`ZRANGE` with the `REV` and `BYLEX` arguments"},
 	{Name: "zrangestore", Syntax: "dst src min max [sortby=(BYSCORE|BYLEX)] [REV] [offset_count=LIMIT (offset count)]",
 		Arity: -5, Flags: Write | DenyOOM, FirstKey: 1, LastKey: 2, KeyStep: 1, Scope: ScopeKeys, Run: runZRangeStore,
+		Effect: ReplacesKey, Notifies: keyevent.Naming{Change: "zrangestore"},
 		KeySpecs: []KeySpec{{Access: storeAccess, Index: 1}, {Access: readAccess, Index: 2}},
 		Summary:  "Stores members of a sorted set, by rank, score or text, as another.", Since: "6.2.0", Group: "sorted-set", Complexity: zrangeComplexity},
 }

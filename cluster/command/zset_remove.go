@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
 const zremComplexity = "O(log(N)+M), N being the size of the sorted set and M the number of members removed"
@@ -15,12 +16,15 @@ const zremComplexity = "O(log(N)+M), N being the size of the sorted set and M th
 var zsetRemoves = []*Spec{
 	{Name: "zremrangebyrank", Syntax: "key start stop",
 		Arity: 4, Flags: Write, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runZRemRangeByRank,
+		Notifies:  keyevent.Naming{Change: "zremrangebyrank", Empties: true},
 		KeyAccess: "RW delete", Summary: "Removes members of a sorted set by rank.", Since: "2.0.0", Group: "sorted-set", Complexity: zremComplexity},
 	{Name: "zremrangebyscore", Syntax: "key min:double max:double",
 		Arity: 4, Flags: Write, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runZRemRangeByScore,
+		Notifies:  keyevent.Naming{Change: "zremrangebyscore", Empties: true},
 		KeyAccess: "RW delete", Summary: "Removes members of a sorted set by score.", Since: "1.2.0", Group: "sorted-set", Complexity: zremComplexity},
 	{Name: "zremrangebylex", Syntax: "key min max",
 		Arity: 4, Flags: Write, FirstKey: 1, LastKey: 1, KeyStep: 1, Scope: ScopeKeys, Run: runZRemRangeByLex,
+		Notifies:  keyevent.Naming{Change: "zremrangebylex", Empties: true},
 		KeyAccess: "RW delete", Summary: "Removes members of a sorted set by text, where all have the same score.", Since: "2.8.9", Group: "sorted-set", Complexity: zremComplexity},
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/zankv/zankv/cdc/base/testkit"
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/cluster/command/keyevent"
 )
 
@@ -27,7 +28,7 @@ func TestExpiredIsToldOnce(t *testing.T) {
 					observe(o).onApplied = func(ev *event.Event, told int64) {
 						mu.Lock()
 						defer mu.Unlock()
-						classes.Notify(0, ev.Mutations, ev.Wall, told, func(_, key []byte) { heard = append(heard, string(key)) })
+						classes.Notify(0, ev.Mutations, ev.Wall, told, command.NamingOf, func(_, key []byte) { heard = append(heard, string(key)) })
 					}
 				})
 				if replicates {

@@ -44,7 +44,7 @@ func (s *Server) Notify(namespace string, ev *event.Event, writers []command.Wri
 		s.broadcast(namespace, ev, writers)
 	}
 	if home, database, classes := s.notifies(namespace); classes.Sends() {
-		classes.Notify(database, ev.Mutations, ev.Wall, told, func(channel, message []byte) {
+		classes.Notify(database, ev.Mutations, ev.Wall, told, command.NamingOf, func(channel, message []byte) {
 			s.channels.Publish(messageFor(home, false, channel, message))
 		})
 	}

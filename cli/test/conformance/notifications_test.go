@@ -33,7 +33,7 @@ func (d *derived) Heard() (all []string) {
 	for i := range d.Store.Emitted {
 		d.Store.Emitted[i].Command = d.command
 	}
-	d.classes.Notify(0, d.Store.Emitted, d.Now(), 0, func(channel, message []byte) {
+	d.classes.Notify(0, d.Store.Emitted, d.Now(), 0, command.NamingOf, func(channel, message []byte) {
 		if heard := string(channel) + " " + string(message); !strings.Contains(heard, "expired") {
 			all = append(all, heard)
 		}

@@ -10,11 +10,14 @@ import (
 
 // Notify calls publish for the notifications of an event's mutations in a database, in Redis's order. wall is the event's
 // time: what had expired by then didn't exist for the commands. Of keys that had expired by the time told,
-// subscribers know already. Both are in ms since 1970. publish must not keep the slices.
-func (c Classes) Notify(database int, mutations []event.Mutation, wall, told int64, publish func(channel, message []byte)) {
+// subscribers know already. Both are in ms since 1970. publish must not keep the slices. naming is
+// command.NamingOf.
+func (c Classes) Notify(database int, mutations []event.Mutation, wall, told int64, naming func(command string) Naming,
+	publish func(channel, message []byte),
+) {
 	number := strconv.Itoa(database)
 	keyspace, keyevent := "__keyspace@"+number+"__:", "__keyevent@"+number+"__:"
-	d := deriver{wall: wall, told: told, visit: func(class Classes, name string, key []byte) {
+	d := deriver{wall: wall, told: told, naming: naming, visit: func(class Classes, name string, key []byte) {
 		if c&class == 0 {
 			return
 		}
@@ -38,9 +41,10 @@ func KeyOf(channel, message []byte) (key []byte, ok bool) {
 }
 
 type deriver struct {
-	wall  int64
-	told  int64
-	visit func(class Classes, name string, key []byte)
+	wall   int64
+	told   int64
+	naming func(command string) Naming
+	visit  func(class Classes, name string, key []byte)
 }
 
 func (d *deriver) all(mutations []event.Mutation) {
@@ -48,7 +52,7 @@ func (d *deriver) all(mutations []event.Mutation) {
 		m := &mutations[i]
 		switch next := i + 1; {
 		case m.Op == event.OpRange, i > 0 && continues(m, &mutations[i-1]):
-		case commands[m.Command].moves && next < len(mutations):
+		case d.naming(m.Command).Moves && next < len(mutations):
 			d.created(m)
 			d.created(&mutations[next])
 			d.changed(&mutations[next])
@@ -72,7 +76,7 @@ func (d *deriver) created(m *event.Mutation) {
 	if gone && m.Op != event.OpExpire {
 		d.expired(m)
 	}
-	if (gone || !m.Before.Exists || commands[m.Command].replaces) && !m.RemovesKey() {
+	if (gone || !m.Before.Exists || d.naming(m.Command).Replaces) && !m.RemovesKey() {
 		d.visit(New, "new", m.Key)
 	}
 }
@@ -85,7 +89,7 @@ func (d *deriver) expired(m *event.Mutation) {
 
 // changed notifies of the change itself.
 func (d *deriver) changed(m *event.Mutation) {
-	by, of := commands[m.Command], types[m.Type]
+	by, of := d.naming(m.Command), types[m.Type]
 	switch {
 	case m.Op == event.OpExpire:
 		d.expired(m)
@@ -93,32 +97,32 @@ func (d *deriver) changed(m *event.Mutation) {
 		d.removed(m, &by)
 	case m.Op.ChangesExpiry():
 		d.visit(Generic, operations[m.Op], m.Key)
-	case m.Op == event.OpHDel && (m.Expired || by.expires):
+	case m.Op == event.OpHDel && (m.Expired || by.Expires):
 		d.visit(Hash, map[bool]string{true: "hexpired", false: "hdel"}[m.Expired], m.Key)
 		if m.RemovesKey() {
 			d.visit(Generic, "del", m.Key)
 		}
-	case m.Op == event.OpHSet && by.expires:
+	case m.Op == event.OpHSet && by.Expires:
 		d.fields(m, &by)
-	case m.Op == event.OpXSet && by.class == 0:
+	case m.Op == event.OpXSet && by.Class == 0:
 		d.stream(m, &by)
 	default:
-		name := by.change
+		name := by.Change
 		if name == "" {
 			name = operations[m.Op]
 		}
 		if m.Type == event.TypeJSON { // as RedisJSON does
 			name = m.Command
 		}
-		if by.class != 0 {
-			of = by.class
+		if by.Class != 0 {
+			of = by.Class
 		}
-		timed := m.Op == event.OpSet && by.class == 0 && m.ExpireAt != 0 && m.ExpiryVersion == m.Version
-		if timed && by.expiryFirst {
+		timed := m.Op == event.OpSet && by.Class == 0 && m.ExpireAt != 0 && m.ExpiryVersion == m.Version
+		if timed && by.ExpiryFirst {
 			d.visit(Generic, "expire", m.Key)
 		}
 		d.visit(of, name, m.Key)
-		if timed && !by.expiryFirst {
+		if timed && !by.ExpiryFirst {
 			d.visit(Generic, "expire", m.Key)
 		}
 		if m.RemovesKey() {
@@ -128,28 +132,28 @@ func (d *deriver) changed(m *event.Mutation) {
 }
 
 // fields notifies of a write by a command that sets or removes the expiry of fields.
-func (d *deriver) fields(m *event.Mutation, by *naming) {
-	if by.change != "" {
-		d.visit(Hash, by.change, m.Key)
+func (d *deriver) fields(m *event.Mutation, by *Naming) {
+	if by.Change != "" {
+		d.visit(Hash, by.Change, m.Key)
 	}
 	set := slices.ContainsFunc(m.Elements, func(e event.Element) bool { return e.Score != 0 && e.Score != e.Was })
 	switch {
 	case set:
 		d.visit(Hash, "hexpire", m.Key)
-	case by.change == "":
+	case by.Change == "":
 		d.visit(Hash, "hpersist", m.Key)
 	}
 }
 
 // removed notifies of a key that a command has removed as a whole.
-func (d *deriver) removed(m *event.Mutation, by *naming) {
+func (d *deriver) removed(m *event.Mutation, by *Naming) {
 	switch {
-	case by.silent:
-	case by.moves && by.class == Generic:
+	case by.Silent:
+	case by.Moves && by.Class == Generic:
 		d.visit(Generic, "rename_from", m.Key)
 	default:
-		if by.empties {
-			d.visit(types[m.Before.Type], by.change, m.Key)
+		if by.Empties {
+			d.visit(types[m.Before.Type], by.Change, m.Key)
 		}
 		d.visit(Generic, "del", m.Key)
 	}
@@ -157,7 +161,7 @@ func (d *deriver) removed(m *event.Mutation, by *naming) {
 
 // stream notifies of a change of a stream's rows. Delivering entries to consumers and acknowledging them
 // notifies nobody.
-func (d *deriver) stream(m *event.Mutation, by *naming) {
+func (d *deriver) stream(m *event.Mutation, by *Naming) {
 	added, removed, gone := 0, 0, false
 	for i := range m.Elements {
 		e := &m.Elements[i]
@@ -167,16 +171,16 @@ func (d *deriver) stream(m *event.Mutation, by *naming) {
 			removed++
 		case entry && id != event.StreamID{}:
 			added++
-		case e.Sub[0] == consumerRow && !e.Exists && len(e.Value) > 0 && m.Command != "xnack":
+		case e.Sub[0] == ConsumerRow && !e.Exists && len(e.Value) > 0 && m.Command != "xnack":
 			d.visit(Stream, "xgroup-createconsumer", m.Key)
-		case e.Sub[0] == by.removes && len(e.Value) == 0:
+		case e.Sub[0] == by.Removes && len(e.Value) == 0:
 			gone = true
 		}
 	}
 	switch {
-	case by.removes != 0 && !gone: // not the command's last page
-	case by.change != "":
-		d.visit(Stream, by.change, m.Key)
+	case by.Removes != 0 && !gone: // not the command's last page
+	case by.Change != "":
+		d.visit(Stream, by.Change, m.Key)
 	case (m.Command == "xdelex" || m.Command == "xackdel") && removed > 0:
 		d.visit(Stream, "xdel", m.Key)
 	case m.Command == "xadd":
@@ -188,4 +192,4 @@ func (d *deriver) stream(m *event.Mutation, by *naming) {
 }
 
 // These letters begin the names of the rows of groups and consumers (cluster/command, stream.go).
-const groupRow, consumerRow = 'g', 'c'
+const GroupRow, ConsumerRow = 'g', 'c'

@@ -2,8 +2,6 @@ package undo
 
 import (
 	"cmp"
-	"slices"
-	"strings"
 	"sync"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -12,52 +10,28 @@ import (
 	"github.com/zankv/zankv/conflict"
 )
 
-// A mutation is an effect. Only its command's name tells whether that effect depended on the old content. A command
-// that none of the first three lists has counts as reading its whole key.
-var (
-	// replacing commands write or remove a key whatever it held, unless they have an option such as NX.
-	replacing = strings.Fields(`set setex psetex getset mset msetex plset json.set json.mset json.del json.forget
-		del unlink getdel flushdb flushall delprefix rename copy restore sort bitop georadius georadiusbymember
-		geosearchstore sdiffstore sinterstore sunionstore zdiffstore zinterstore zunionstore zrangestore
-		bitclear hclear hmclear lclear lmclear sclear smclear zclear zmclear
-		getex expire pexpire expireat pexpireat bexpire lexpire sexpire zexpire ` + conflict.TakeoverCommand)
-	// overwriting commands write or remove elements whatever they held.
-	overwriting = strings.Fields("hset hmset hdel hgetdel sadd srem smove zrem")
-	// updating commands read only the elements that they write.
-	updating = slices.Concat(counting, timing, strings.Fields("hsetnx hsetex zadd geoadd"))
-
-	// counting commands add to an element.
-	counting = strings.Fields("hincrby hincrbyfloat zincrby")
-	// thorough commands log each element that they name. Others may skip those that they don't change.
-	thorough = slices.Concat(counting, strings.Fields("hset hmset hsetnx"))
-	// timing commands change a field's expiry, and write its value again.
-	timing = strings.Fields("hexpire hpexpire hexpireat hpexpireat hpersist hgetex")
-	// moving commands write the data that they remove into another key.
-	moving = strings.Fields("rename renamenx move smove lmove blmove rpoplpush brpoplpush")
-	// copying commands write a whole key that was read somewhere, perhaps with its damage. apply is one of them.
-	copying = []string{"restore", conflict.TakeoverCommand}
-	// documenting commands replace a JSON document, and keep its expiry.
-	documenting = strings.Fields("json.set json.mset")
-	// keeping commands have the option KEEPTTL.
-	keeping = strings.Fields("set msetex")
+// These sets add the effects that imply another one.
+const (
+	updating = command.UpdatesElements | command.AddsToElement | command.SetsFieldExpiry
+	thorough = command.LogsAllElements | command.AddsToElement
+	joint    = command.WritesKeysRead | command.MovesData
 )
 
-// A command with several keys counts as reading keys that the log doesn't name, unless one of these lists has it.
-var (
-	// flushing commands name no keys.
-	flushing = strings.Fields("flushdb flushall delprefix")
-	// separate commands treat each key by itself.
-	separate = strings.Fields("del unlink mset plset hmclear lmclear smclear zmclear xreadgroup")
-	// joint commands write each key that they read.
-	joint = slices.Concat(moving, strings.Fields("msetnx msetex json.mset"))
-)
+// has reports whether a mutation's command has one of some effects. Only that tells whether the mutation depended on
+// the old content.
+func has(m *event.Mutation, effects command.Effect) bool {
+	if m.Command == conflict.TakeoverCommand {
+		return effects&(command.ReplacesKey|command.CopiesKey) != 0
+	}
+	return effects&command.EffectOf(m.Command) != 0
+}
 
 // borrowing has the commands that read keys which the log doesn't name.
 var borrowing = sync.OnceValue(func() map[string]bool {
 	all := map[string]bool{}
 	for _, s := range command.All() {
 		several := s.FirstKey != s.LastKey || s.NumKeys != 0 || s.MoreKeys != nil
-		if several && !slices.Contains(separate, s.Name) && !slices.Contains(joint, s.Name) {
+		if several && s.Effect&(command.SeparateKeys|joint) == 0 {
 			all[s.Name] = true
 		}
 	}
@@ -91,14 +65,18 @@ func borrowedKinds(m *event.Mutation) kinds {
 	return kindsOf(m)
 }
 
-func (c *change) by(commands []string) bool { return slices.Contains(commands, c.Command) }
+func (c *change) by(effects command.Effect) bool { return has(c.Mutation, effects) }
 
 // name returns a word for the change's command.
 func (c *change) name() string { return term.Plain(cmp.Or(c.Command, c.Op.String())) }
 
 // replaces reports whether the client meant the whole key. An LTRIM may be logged as a del too, and an HSET of an
 // expired key as a whole write.
-func (c *change) replaces() bool { return c.Op == event.OpRange || c.WritesWhole() && c.by(replacing) }
+func (c *change) replaces() bool {
+	return c.Op == event.OpRange || c.WritesWhole() && c.by(command.ReplacesKey)
+}
 
 // moves reports whether the change is the removal by a moving command.
-func (c *change) moves() bool { return c.by(moving) && (c.Op == event.OpDel || c.Op.Removes()) }
+func (c *change) moves() bool {
+	return c.by(command.MovesData) && (c.Op == event.OpDel || c.Op.Removes())
+}

@@ -5,6 +5,7 @@ import (
 	"maps"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command"
 )
 
 // doubt keeps the earlier values of the damaged registers that good changes have overwritten. The log doesn't show
@@ -38,8 +39,8 @@ func (d *doubt) noteDamage(c *change) {
 func (d *doubt) noteElements(c *change) {
 	switch {
 	case c.by(thorough):
-	case c.by(overwriting) && c.Op == event.OpSAdd && !d.added:
-	case c.by(overwriting) && c.Op != event.OpSAdd && !d.removed:
+	case c.by(command.OverwritesElements) && c.Op == event.OpSAdd && !d.added:
+	case c.by(command.OverwritesElements) && c.Op != event.OpSAdd && !d.removed:
 	default:
 		d.skipper = c.name()
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/zankv/zankv/cdc/event"
+	"github.com/zankv/zankv/cluster/command"
 )
 
 // repair is a damaged key without its bad changes. Its methods get the key with them as is.
@@ -61,7 +62,7 @@ func (r *repair) follow(is *content, c *change) (healed bool) {
 	case c.replaces():
 		return r.replace(is, c)
 	case divided(c.Type) && (r.want.kind == c.Type || !r.want.exists()) &&
-		(c.by(overwriting) || c.by(updating) || undamaged()):
+		(c.by(command.OverwritesElements) || c.by(updating) || undamaged()):
 		r.doubt.noteElements(c)
 		r.followElements(is, c)
 		is.apply(c.Mutation)
@@ -91,13 +92,13 @@ func (r *repair) replace(is *content, c *change) (healed bool) {
 	r.doubt.keepWhole(r.want)
 	keptExpiry := old.exists() && is.expireAt == old.expireAt && old.expireAt != r.want.expireAt
 	switch {
-	case c.by(copying) && is.exists() && is.kind == old.kind:
+	case c.by(command.CopiesKey) && is.exists() && is.kind == old.kind:
 		r.followCopy(&old, is)
 		healed = r.dependent() == "" && is.equal(&r.want)
 		r.kept = c.Command
-	case keptExpiry && c.by(documenting):
+	case keptExpiry && c.by(command.ReplacesDocument):
 		r.takeValue(is)
-	case keptExpiry && c.by(keeping) && is.expireAt != 0: // KEEPTTL, or the client has named the same time
+	case keptExpiry && c.by(command.HasKeepTTL) && is.expireAt != 0: // KEEPTTL, or the client has named the same time
 		r.takeValue(is)
 		r.kept = c.Command
 	default:
@@ -145,23 +146,25 @@ func (r *repair) followElements(is *content, c *change) {
 func (r *repair) followElement(is *content, c *change, name string, next element) {
 	has, wanted := is.get(name, c.Now), r.want.get(name, c.Now)
 	if has != wanted {
-		r.doubt.raise(c, next != wanted || !c.by(overwriting))
+		r.doubt.raise(c, next != wanted || !c.by(command.OverwritesElements))
 		r.doubt.keepElement(c.Type, name, wanted)
 	}
-	if c.Type == event.TypeHash && (c.by(counting) || c.by(timing)) { // they keep the expiry, or write nothing else
-		if c.by(counting) {
+	// These commands keep the expiry, or write nothing else.
+	if c.Type == event.TypeHash && c.by(command.AddsToElement|command.SetsFieldExpiry) {
+		if c.by(command.AddsToElement) {
 			next.score = wanted.score
 		}
 		has.score, wanted.score = 0, 0
 	}
 	damaged := has != wanted || r.builtOn[name] != ""
 	switch {
-	case damaged && (c.by(counting) || !c.by(overwriting) && !c.by(timing) && next != wanted):
+	case damaged && (c.by(command.AddsToElement) ||
+		!c.by(command.OverwritesElements|command.SetsFieldExpiry) && next != wanted):
 		if r.builtOn == nil {
 			r.builtOn = map[string]string{}
 		}
 		r.builtOn[name] = c.name()
-	case damaged && c.by(timing) && next.exists:
+	case damaged && c.by(command.SetsFieldExpiry) && next.exists:
 		wanted.score = next.score
 		r.want.set(name, wanted)
 	default:

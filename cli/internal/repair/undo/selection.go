@@ -14,6 +14,7 @@ import (
 	"github.com/zankv/zankv/cli/internal/backup/pitr"
 	"github.com/zankv/zankv/cli/internal/cdc/tail"
 	"github.com/zankv/zankv/cli/internal/failure"
+	"github.com/zankv/zankv/cluster/command"
 	"github.com/zankv/zankv/conflict"
 )
 
@@ -107,7 +108,7 @@ func (s *selection) mark(partition uint32, in *changefeed.Item, _ func(*event.Mu
 				s.marked.AddRange(partition, m.Key, m.Value)
 			case v == bad:
 				s.marked.Add(m.Key)
-			case v.damages(), borrowedKinds(m)&d.kinds != 0, slices.Contains(joint, m.Command) && joined():
+			case v.damages(), borrowedKinds(m)&d.kinds != 0, has(m, joint) && joined():
 				s.suspected.Add(m.Key)
 			default:
 				continue
@@ -131,7 +132,7 @@ func (s *selection) judge(partition uint32, in *changefeed.Item) iter.Seq2[*even
 					v = good
 				}
 				if v == good && index >= d.first && s.suspected.Has(partition, m.Key) &&
-					(borrowing()[m.Command] || slices.Contains(joint, m.Command)) {
+					(borrowing()[m.Command] || has(m, joint)) {
 					v = suspect
 				}
 				if !yield(m, v) {
@@ -207,7 +208,7 @@ func tear(group []event.Mutation, verdicts []verdict) {
 	for i := range group {
 		m := &group[i]
 		named := !m.Expires() && m.Op != event.OpRange && m.Command != conflict.TakeoverCommand
-		if named && !slices.Contains(flushing, m.Command) && !selected[string(m.Key)] {
+		if named && !has(m, command.Flushes) && !selected[string(m.Key)] {
 			verdicts[i], parted = bad, true
 		}
 	}
