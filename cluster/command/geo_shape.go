@@ -11,7 +11,7 @@ const (
 // distance returns the distance along the earth's surface in meters (haversine formula). The
 // products are converted explicitly, so that no machine fuses them with a sum.
 func (p place) distance(q place) float64 {
-	v := math.Sin((q.longitude*radianDegree - float64(p.longitude*radianDegree)) / 2)
+	v := math.Sin((float64(q.longitude*radianDegree) - float64(p.longitude*radianDegree)) / 2)
 	if v == 0 {
 		return p.latitudeDistance(q)
 	}

@@ -68,12 +68,13 @@ func (s sketch) histogram() (h *histogram, ok bool) {
 // result.
 func (h *histogram) estimate() uint64 {
 	const m, alpha = float64(registerCount), 0.721347520444481703680
-	z := m * tau((m-float64(h[maxRun+1]))/m)
+	z := float64(m * tau((m-float64(h[maxRun+1]))/m))
 	for i := maxRun; i >= 1; i-- {
-		z = (z + float64(h[i])) * 0.5
+		z = float64((z + float64(h[i])) * 0.5)
 	}
 	z += float64(m * sigma(float64(h[0])/m))
-	return uint64(math.Round(alpha * m * m / z))
+	// Crafted registers give more than an int64 holds, and Go leaves that conversion to the CPU.
+	return uint64(min(math.Round(alpha*m*m/z), 1<<63))
 }
 
 func sigma(x float64) float64 {
