@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"go.etcd.io/etcd/raft/v3/raftpb"
 
@@ -75,7 +74,7 @@ func TestFlushRemovesTheCheckpoint(t *testing.T) {
 		c.equal()
 		checkpointsAfter := func(command ...string) []string {
 			c.do(command...)
-			time.Sleep(snapshotIdle / 10)
+			pause(int(snapshotIdle.Milliseconds() / 10))
 			dirs, err := filepath.Glob(filepath.Join(c.leader().dir, "default-0", outPrefix+"*"))
 			must(t, err)
 			return dirs
