@@ -44,8 +44,11 @@ build: ## build every command into bin/
 	@deployments/toolchain/rocksdb/install.sh
 	@deployments/toolchain/build.sh bin -ldflags '$(LDFLAGS) -w'
 
-dist: deps ## build an archive and a .deb for other machines, into dist/
-	@VERSION='$(VERSION)' LDFLAGS='$(LDFLAGS)' deployments/packages/build.sh
+# Only make's command line sets it, because some shells have a variable of that name.
+ARCH :=
+
+dist: deps ## build an archive and a .deb for other machines, into dist/ (ARCH=arm64)
+	@VERSION='$(VERSION)' LDFLAGS='$(LDFLAGS)' ARCH='$(ARCH)' deployments/packages/build.sh
 
 # The race detector takes up to five times the CPU time, and all packages have to be compiled again for it.
 RACE :=
@@ -57,7 +60,7 @@ test-system: deps-system ## second tier: tools, simulations, released data, and 
 	@go run ./cli/test/runner $(RACE) system
 
 # The parts that `make test-release` runs. deployments/manual/developing.md says what they cover.
-PART := node streams tools clients e2e crashes faults formats install containers drills1 drills2
+PART := node streams tools clients e2e crashes faults formats install containers arm64 drills1 drills2
 
 test-release: deps-test ## last tier: every test, with the race detector, and 200 drills (PART='node tools')
 	@.ci/release $(PART)
@@ -135,6 +138,7 @@ deps-run: deps ## the same, and redis-cli
 deps-main: deps ## the same for `make test`
 	@deployments/toolchain/deps.sh test kafka
 	@deployments/toolchain/kafka/install.sh
+	@[ "$$(uname -m)" != aarch64 ] || deployments/toolchain/foreign/redis-server --version > /dev/null
 
 deps-system: deps-main ## the same for `make test-system`
 	@deployments/toolchain/deps.sh system

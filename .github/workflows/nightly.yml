@@ -29,6 +29,23 @@ jobs:
       # Some tests create network namespaces and control groups, which needs root.
       - run: sudo CI=true make deps build test-release PART=${{ matrix.part }}
 
+  # Real cores show the faults of memory ordering that emulation can't. Debian's sources also have Redis for x86-64.
+  arm64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 90
+    container:
+      image: debian:12
+      options: --privileged --init
+    strategy:
+      matrix:
+        part: [arm64]
+    steps:
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git make
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: CI=true make deps build test-release PART=${{ matrix.part }}
+
   vulnerabilities:
     runs-on: ubuntu-24.04
     timeout-minutes: 30

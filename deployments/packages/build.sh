@@ -1,16 +1,35 @@
 #!/usr/bin/env bash
-# Builds what other machines install, for this machine's CPU architecture, into dist/ or $DIST:
+# Builds what other machines install, into dist/ or $DIST:
 #
 #   zankv-VERSION-linux-ARCH.tar.gz  bin/, lib/ and share/, to be unpacked anywhere; systemd finds its units in /usr/local
 #   zankv_VERSION_ARCH.deb           the same under /usr; it creates the user zankv, and starts nothing
 #
-# `make dist` runs it with VERSION and LDFLAGS. Both hold the same programs, which look for RocksDB in ../lib/zankv beside their own folder.
+# `make dist` runs it with VERSION, LDFLAGS and ARCH, which is empty for this machine's architecture.
+# Both hold the same programs, which look for RocksDB in ../lib/zankv beside their own folder.
 # They run on every system with at least the glibc below; if the C compiler here made them need a newer one, this ends with an error.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 glibc=2.35 # Ubuntu 22.04's, the oldest that we promise
-arch=$(go env GOARCH)
+
+# Go's standard library is part of each program, with all of its known holes.
+least=$(sed -n 's/^toolchain //p' go.mod) have=$(go env GOVERSION)
+if [ "$(printf '%s\n' "$least" "$have" | sort -V | head -n 1)" != "$least" ]; then
+  echo "dist: got $have, want $least or later: with GOTOOLCHAIN=auto, the go command fetches it" >&2
+  exit 1
+fi
+
+host=$(go env GOHOSTARCH)
+arch=${ARCH:-$host} emulator=()
+if [ "$host $arch" = 'amd64 arm64' ]; then
+  variables=$(deployments/toolchain/arm64/install.sh)
+  eval "$variables"
+  emulator=(qemu-aarch64)
+elif [ "$arch" != "$host" ]; then
+  echo "dist: can't build for $arch on $host: ARCH is this machine's architecture, or arm64" >&2
+  exit 2
+fi
+
 dist=${DIST:-dist}
 level=6 compression=(-Zgzip -z1)
 [ -z "${QUICK:-}" ] || level=1 compression=(-Znone) # for tests: larger files, sooner
@@ -42,8 +61,8 @@ install -D -m 644 -t "$root/lib/systemd/system" deployments/packages/systemd/*
 
 mkdir -p "$root/share/bash-completion/completions" "$root/share/zsh/site-functions"
 for command in zankv placedriver zankv-cdc zankv-repair backup restore; do
-  "$root/bin/$command" completion bash > "$root/share/bash-completion/completions/$command"
-  "$root/bin/$command" completion zsh > "$root/share/zsh/site-functions/_$command"
+  "${emulator[@]}" "$root/bin/$command" completion bash > "$root/share/bash-completion/completions/$command"
+  "${emulator[@]}" "$root/bin/$command" completion zsh > "$root/share/zsh/site-functions/_$command"
 done
 
 # The documents keep their places in the source tree, so that the links between them work.

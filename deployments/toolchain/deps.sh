@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what is missing of the Debian packages that a purpose needs: build, client (redis-cli), check, test,
-# kafka (a broker), system (for `make test-system`), release (for `make test-release`, besides all of those), or
-# containers (for `make containers`).
+# kafka (a broker), system (for `make test-system`), release (for `make test-release`, besides all of those),
+# containers (for `make containers`), or arm64 (for `make dist ARCH=arm64`).
 #
 #   deployments/toolchain/deps.sh build test
 #
@@ -18,7 +18,9 @@ for purpose in "$@"; do
       [ -d "$("$here/rocksdb/install.sh" --home)" ] || command -v mvn > /dev/null || packages+=(maven)
       ;;
     client) command -v redis-cli > /dev/null || packages+=(redis-tools) ;;
-    test) packages+=(redis-server redis-tools rsync) ;;
+    test) packages+=(redis-server redis-tools rsync)
+      [ "$(uname -m)" != aarch64 ] || packages+=(qemu-user) # for foreign/redis-server
+      ;;
     check) packages+=(protobuf-compiler)
       command -v shellcheck > /dev/null || packages+=(shellcheck)
       # Those of other languages may come from anywhere: what counts is that there are commands.
@@ -46,11 +48,17 @@ for purpose in "$@"; do
       fi
       ;;
     containers) packages+=(debootstrap podman crun netavark aardvark-dns iptables iproute2 redis-tools curl openssl) ;;
+    arm64) packages+=(gcc-aarch64-linux-gnu libc6-dev-arm64-cross libstdc++6-arm64-cross)
+      command -v qemu-aarch64 > /dev/null || packages+=(qemu-user)
+      command -v mvn > /dev/null || packages+=(maven)
+      ;;
     kafka)
       command -v java > /dev/null || packages+=(default-jre-headless)
       command -v mvn > /dev/null || packages+=(maven)
       ;;
-    *) echo "deps.sh: no purpose '$purpose': build, client, check, test, kafka, system, release or containers" >&2; exit 2 ;;
+    *) echo "deps.sh: no purpose '$purpose': build, client, check, test, kafka, system, release, containers or arm64" >&2
+      exit 2
+      ;;
   esac
 done
 

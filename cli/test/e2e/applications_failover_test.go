@@ -65,7 +65,7 @@ func TestJobsOutliveLeaders(t *testing.T) {
 	}
 }
 
-// makeLeader returns when all nodes take a node for the leader of the only partition.
+// makeLeader returns when all running nodes take a node for the leader of the only partition.
 func makeLeader(t *testing.T, c *processes.Cluster, to *processes.Node) {
 	t.Helper()
 	var info struct {
@@ -76,6 +76,9 @@ func makeLeader(t *testing.T, c *processes.Cluster, to *processes.Node) {
 	testkit.Await(t, to.Name+" to lead", func() error {
 		views, arrived := map[string]bool{}, false
 		for _, n := range c.Nodes {
+			if n.PID() == 0 {
+				continue
+			}
 			client := plain(t, n.Bound(c.Namespace))
 			raft, err := client.Info(t.Context(), "raft").Result()
 			_ = client.Close()

@@ -2,6 +2,8 @@ package install
 
 import (
 	"debug/buildinfo"
+	"debug/elf"
+	"go/version"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -67,6 +69,35 @@ func TestPackages(t *testing.T) {
 		}
 	})
 
+	t.Run("Go", func(t *testing.T) {
+		least := regexp.MustCompile(`\ntoolchain (\S+)`).FindStringSubmatch(read(t, source(t, "go.mod")))[1]
+		for _, program := range filesIn(t, filepath.Join(dir, "bin")) {
+			info, err := buildinfo.ReadFile(filepath.Join(dir, "bin", program))
+			must(t, err)
+			if version.Compare(info.GoVersion, least) < 0 {
+				t.Errorf("%s is built with %s, want %s or later", program, info.GoVersion, least)
+			}
+		}
+	})
+
+	// Some kernels for arm64 have pages of 64 KiB, and load no file that is aligned to less.
+	t.Run("pages", func(t *testing.T) {
+		for _, file := range files {
+			if !strings.HasPrefix(file, "bin/") && !strings.HasPrefix(file, "lib/zankv/") {
+				continue
+			}
+			f, err := elf.Open(filepath.Join(dir, file))
+			must(t, err)
+			page := map[elf.Machine]uint64{elf.EM_X86_64: 4 << 10, elf.EM_AARCH64: 64 << 10}[f.Machine]
+			for _, segment := range f.Progs {
+				if segment.Type == elf.PT_LOAD && segment.Align < page {
+					t.Errorf("%s: got a segment aligned to %d bytes, want %d", file, segment.Align, page)
+				}
+			}
+			must(t, f.Close())
+		}
+	})
+
 	t.Run("deb", func(t *testing.T) {
 		listed := run(t, "dpkg-deb", "--contents", dist(t, "*.deb"))
 		for _, file := range files {
@@ -83,5 +114,21 @@ func TestMissingLicence(t *testing.T) {
 	err := try(source(t, "deployments/packages/licenses.sh"), t.TempDir(), "./conflict")
 	if err == nil || !strings.Contains(err.Error(), "doesn't hold Lua's copyright notice") {
 		t.Errorf("got %v, want a failure that names Lua", err)
+	}
+}
+
+// TestDistRefusals runs the script in a tree whose go.mod names a Go that doesn't exist, and in the real one.
+func TestDistRefusals(t *testing.T) {
+	const script = "deployments/packages/build.sh"
+	tree := t.TempDir()
+	run(t, "install", "-D", source(t, script), filepath.Join(tree, script))
+	must(t, os.WriteFile(filepath.Join(tree, "go.mod"), []byte("module m\ngo 1.21\ntoolchain go1.999.1\n"), 0o600))
+	for text, line := range map[string][]string{
+		"want go1.999.1 or later": {"env", "GOTOOLCHAIN=local", filepath.Join(tree, script)},
+		"can't build for mips":    {"env", "ARCH=mips", source(t, script)},
+	} {
+		if err := try(line...); err == nil || !strings.Contains(err.Error(), text) {
+			t.Errorf("got %v, want %q", err, text)
+		}
 	}
 }

@@ -153,7 +153,7 @@ func isTest(f *ast.FuncDecl, file *ast.File) bool {
 }
 
 // checkNoneHidden looks for test files below dir that belong to none of the packages. Only those of
-// make containers may, because they need programs that no suite installs.
+// .ci/containers and .ci/arm64 may, because they need programs that no suite installs.
 func checkNoneHidden(dir string, packages []*pkg) error {
 	listed := map[string]bool{}
 	for _, p := range packages {
@@ -173,7 +173,8 @@ func checkNoneHidden(dir string, packages []*pkg) error {
 			return err
 		}
 		source, err := os.ReadFile(file)
-		if err == nil && !bytes.HasPrefix(source, []byte("//go:build containers\n")) {
+		first, _, _ := strings.Cut(string(source), "\n")
+		if err == nil && first != "//go:build containers" && first != "//go:build emulated" {
 			return fmt.Errorf("the tests of %s are in no suite, because go test ./... leaves the file out", path)
 		}
 		return err

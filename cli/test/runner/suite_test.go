@@ -62,7 +62,7 @@ func TestLastTierHasEveryPackage(t *testing.T) {
 //
 //zankv:test check
 func TestPartsAreListed(t *testing.T) {
-	want := append(slices.Collect(maps.Keys(parts)), "containers", "drills1", "drills2")
+	want := append(slices.Collect(maps.Keys(parts)), "containers", "arm64", "drills1", "drills2")
 	slices.Sort(want)
 	for file, pattern := range map[string]string{
 		"Makefile":                         `\nPART := (.*)`,

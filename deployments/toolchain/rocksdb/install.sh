@@ -6,6 +6,8 @@
 #   deployments/toolchain/rocksdb/install.sh --env    install, and print the variables by which gcc, and so Go, finds it:
 #                                           eval "$(deployments/toolchain/rocksdb/install.sh --env)"
 #
+# With ZANKV_ARCH=arm64, it works on the library for a cross compiler.
+#
 # In the folder: lib/ (for the linker, and for the programs that it links) and include/rocksdb/c.h. The library is checked against
 # libraries.sha256. The folder's name carries a digest of the pins, so that a change of any installs anew. The work is done in a
 # folder beside it that is renamed at the end: a folder that exists is complete. README.md says why this library.
@@ -18,13 +20,13 @@ export GOTOOLCHAIN=${GOTOOLCHAIN:-auto}
 bindings=$(sed -n 's|^\s*github.com/linxGnu/grocksdb ||p' "$here/../../../go.mod")
 layout=1 # of the folder: a change of it installs anew, too
 digest=$( (cat "$here/pom.xml" "$here/libraries.sha256"; echo "$bindings $layout") | sha256sum | cut -c1-12)
-home=$cache/rocksdb-$digest
+home=$cache/rocksdb-$digest${ZANKV_ARCH:+-$ZANKV_ARCH}
 
 install() {
   local library version
-  case $(uname -sm) in
+  case "$(uname -s) ${ZANKV_ARCH:-$(uname -m)}" in
     'Linux x86_64') library=librocksdbjni-linux64.so ;;
-    'Linux aarch64') library=librocksdbjni-linux-aarch64.so ;;
+    'Linux aarch64' | 'Linux arm64') library=librocksdbjni-linux-aarch64.so ;;
     *) echo "rocksdb: there is no pinned library for $(uname -sm): ZanKV runs on Linux, x86-64 and arm64" >&2; return 1 ;;
   esac
   version=$(sed -n 's|^ *<version>\([0-9.]*\.[0-9.]*\)</version>|\1|p' "$here/pom.xml")
