@@ -1,6 +1,7 @@
 package changefeed
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -87,10 +88,13 @@ func (s *Spec) ValidateAllDatabases() error {
 }
 
 // sharedDestination returns the kind and name of the destination if it takes one namespace only,
-// and all databases would get the same one. Files and buckets have a directory for each partition
-// of each namespace, and a webhook's receiver finds the namespace in each line.
+// and all databases would get the same one.
 func (s *Spec) sharedDestination() (kind, name string) {
 	scheme, rest, _ := strings.Cut(s.SinkURI, "://")
+	sink := SinkKindOf(scheme)
+	if sink.ManyNamespaces {
+		return "", ""
+	}
 	address, _, _ := strings.Cut(rest, "?")
 	_, name, _ = strings.Cut(address, "/")
 	if plain, err := url.PathUnescape(name); err == nil {
@@ -100,7 +104,7 @@ func (s *Spec) sharedDestination() (kind, name string) {
 	if name == "" || strings.Contains(name, "{namespace}") || strings.Contains(name, "{changefeed}") {
 		return "", ""
 	}
-	return map[string]string{"kafka": "topic", "redis": "stream", "rediss": "stream", "nats": "subject"}[scheme], name
+	return cmp.Or(sink.Destination, sink.Name), name
 }
 
 func (s *Spec) validateDatabases() error {

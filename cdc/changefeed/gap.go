@@ -3,7 +3,6 @@ package changefeed
 import (
 	"cmp"
 	"fmt"
-	"net/url"
 	"time"
 
 	"github.com/zankv/zankv/cdc/event"
@@ -70,11 +69,7 @@ func (s *Spec) SnapshotEndsGap() bool { return s.IsLink() || s.Records == States
 func (s *Spec) NeedsEveryChange() bool { return s.OnGap == GapFail && !s.SnapshotEndsGap() }
 
 // Restorable reports whether the sink is an archive that a point-in-time recovery can use.
-func (s *Spec) Restorable() bool {
-	u, err := url.Parse(s.SinkURI)
-	return err == nil && (u.Scheme == "file" || u.Scheme == "s3") && u.Query().Get("format") != "parquet" &&
-		s.Filter.IsZero()
-}
+func (s *Spec) Restorable() bool { return s.IsArchive() && s.Filter.IsZero() }
 
 // Trouble describes the gap of a changefeed to an operator.
 func (g *Gap) Trouble(s *Spec) *Trouble {

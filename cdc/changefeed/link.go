@@ -38,10 +38,7 @@ func (s *Spec) Partitions(ofNamespace uint32) uint32 {
 }
 
 // IsLink reports whether the changefeed replicates between clusters.
-func (s *Spec) IsLink() bool {
-	scheme := s.scheme()
-	return scheme == "zankv" || scheme == ToKafka || scheme == FromKafka
-}
+func (s *Spec) IsLink() bool { return SinkKindOf(s.scheme()).Link }
 
 // Hold returns the reason why the source's nodes hold a partition of a link, or nil if they don't.
 func (f *Feed) Hold(partition uint32) *Trouble {

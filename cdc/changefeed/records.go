@@ -46,16 +46,7 @@ func (s *Spec) scheme() string {
 }
 
 // carriesLog reports whether the sink is an archive or another cluster.
-func (s *Spec) carriesLog() bool {
-	switch s.scheme() {
-	case "s3":
-		u, err := url.Parse(s.SinkURI)
-		return err != nil || !u.Query().Has("format")
-	case "file", "zankv", ToKafka, FromKafka:
-		return true
-	}
-	return false
-}
+func (s *Spec) carriesLog() bool { return s.IsArchive() || s.IsLink() }
 
 // validateRecords checks Records and what goes with it.
 func (s *Spec) validateRecords() error {

@@ -46,8 +46,12 @@ var drivers = struct {
 }{all: map[string]func(Options) Driver{}}
 
 // Register makes a kind of sink available under its URI's scheme. A driver's package calls it from
-// init. A second driver for a scheme is a mistake in the program, and panics.
+// init. A second driver for a scheme is a mistake in the program, and panics. So does a scheme
+// without a changefeed.SinkKind, because definitions for it would miss checks.
 func Register(scheme string, driver func(Options) Driver) {
+	if changefeed.SinkKindOf(scheme).Name == "" {
+		panic("sinks: " + scheme + ":// has a driver, but no row with a Name in cdc/changefeed/sinkkinds.go")
+	}
 	drivers.Lock()
 	defer drivers.Unlock()
 	if _, twice := drivers.all[scheme]; twice {

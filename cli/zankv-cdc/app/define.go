@@ -24,9 +24,7 @@ import (
 func definitionFlags() []cli.Flag {
 	return append([]cli.Flag{
 		&cli.StringFlag{Name: "sink-uri",
-			Usage: "`URI` of the sink: kafka://broker:9092/TOPIC, file:///directory, s3://BUCKET/PREFIX, " +
-				"redis://HOST/STREAM, nats://HOST/SUBJECT, https://HOST/PATH, or zankv://HOST:GRPC[,…] for " +
-				"another cluster"},
+			Usage: "`URI` of the sink: " + strings.Join(changefeed.SinkForms(), ", ") + " for another cluster"},
 		&cli.StringFlag{Name: "from", DefaultText: "earliest, or snapshot if the log doesn't reach back to the first change",
 			Usage: "`PLACE` to start from in partitions of which the sink has nothing: earliest, snapshot (the " +
 				"state first, then the changes), latest, a time (as in tail), or a list for partitions, such " +

@@ -43,13 +43,6 @@ type flow struct {
 	Level, State string
 }
 
-// sinkKinds names the schemes of sinks.
-var sinkKinds = map[string]string{
-	"kafka": "Kafka topic", "file": "archive", "s3": "S3 bucket", "redis": "Redis stream", "rediss": "Redis stream",
-	"nats": "NATS subject", "http": "webhook", "https": "webhook", "zankv": "cluster",
-	changefeed.ToKafka: "link through Kafka",
-}
-
 // flows asks the nodes for all links and changefeeds.
 func (c *Console) flows(ctx context.Context) flowMap {
 	view := c.opts.Meta.View()
@@ -103,8 +96,8 @@ func (m *flowMap) troubled() bool {
 func flowOfFeed(r *feedRow, links []link) flow {
 	scheme, _, _ := strings.Cut(r.Sink, "://")
 	f := flow{
-		Name: r.root, Kind: cmp.Or(sinkKinds[scheme], "sink"), Namespace: r.Namespace, Lag: r.Lag,
-		Level: "ok", State: string(r.State),
+		Name: r.root, Kind: cmp.Or(changefeed.SinkKindOf(scheme).Name, "sink"), Namespace: r.Namespace,
+		Lag: r.Lag, Level: "ok", State: string(r.State),
 	}
 	switch r.State {
 	case changefeed.Failed:

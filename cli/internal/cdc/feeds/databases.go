@@ -60,10 +60,7 @@ func servers(s *changefeed.Spec) (scheme string, hosts []string) {
 // Protects reports whether a changefeed keeps a copy from which the data can be recovered: another
 // cluster, or an archive of all changes.
 func Protects(s *changefeed.Spec) bool {
-	scheme, _ := servers(s)
-	archive := scheme == "file" || scheme == "s3" && !strings.Contains(s.SinkURI, "format=parquet")
-	cluster := scheme == "zankv" || scheme == changefeed.ToKafka || scheme == changefeed.FromKafka
-	return cluster || archive && s.Filter.IsZero() && s.To == ""
+	return s.IsLink() || s.Restorable() && s.To == ""
 }
 
 // Remedy says how a changefeed gets a database that it leaves out.
