@@ -12,6 +12,33 @@ import (
 
 // SyncRecords keeps a partition's record of the last full sync from each cluster. Only barriers change a record,
 // except that any range may end it. So the applied record is always the one to build on.
+//
+// A record is in one of these states. A dash is a flag that is clear, and a star may be either.
+//
+//	state     Ended  Changed  Orphaned  Halted  Torn  meaning
+//	running   0      -        -         -       no    no key has changed yet, or an operator has accepted the keys
+//	torn      0      set      -         -       yes   old keys stand beside the sync's
+//	orphaned  0      set      set       -       yes   torn, and the rest of the sync can't repair that
+//	halted    0      set      *         set     yes   the sync is being taken back; the cluster's changes are refused
+//	accepted  0      -        -         set     no    halted, and an operator has accepted the keys
+//	ended     > 0    *        -         -       no    the keys of each sender are from one position
+//
+// These steps lead from one to another:
+//
+//	step                                        from                    to
+//	begin                                       no record, ended        running; torn if closed to clients
+//	begin, by a rebuilt sender                  running                 as from no record
+//	begin or adopt, by a rebuilt sender         torn                    orphaned
+//	advance, with changes of the sync           running                 torn
+//	advance or adopt, all senders complete      running, torn           ended
+//	Halt                                        any record              halted
+//	Accept                                      torn, orphaned          running
+//	Accept                                      halted                  accepted
+//	Resume                                      halted                  orphaned
+//	Resume                                      accepted                running
+//
+// The other two flags don't change the state, and last until a fresh record. SyncFirst is only shown to tools.
+// SyncForgotten makes each sender that was born after the sync began count as rebuilt.
 type SyncRecords struct{ r *Receiver }
 
 // SyncRecords returns the partition's records.
