@@ -5,11 +5,11 @@ import "sync"
 // gateSlots is the maximum number of calls that a sink has in progress at one target partition.
 const gateSlots = 16
 
-// gate limits the lanes that send to one target partition at the same time. The others queue, first
+// gate limits the sublinks that send to one target partition at the same time. The others queue, first
 // come first served.
 type gate struct {
 	running     int
-	first, last *lane // the queue
+	first, last *sublink // the queue
 }
 
 // gates holds the gates of all target partitions.
@@ -18,8 +18,8 @@ type gates struct {
 	all []gate
 }
 
-// enter runs the lane in a goroutine of its own as soon as there is a free slot.
-func (g *gates) enter(l *lane) {
+// enter runs the sublink in a goroutine of its own as soon as there is a free slot.
+func (g *gates) enter(l *sublink) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for int(l.n) >= len(g.all) {
@@ -40,7 +40,7 @@ func (g *gates) enter(l *lane) {
 	at.last = l
 }
 
-// leave passes the caller's slot to the first lane in the queue.
+// leave passes the caller's slot to the first sublink in the queue.
 func (g *gates) leave(n uint32) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -57,22 +57,22 @@ func (g *gates) leave(n uint32) {
 	go next.w.run(next)
 }
 
-// crowded reports whether other lanes wait for a slot.
+// crowded reports whether other sublinks wait for a slot.
 func (g *gates) crowded(n uint32) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.all[n].first != nil
 }
 
-// withdraw removes a lane from the queue. It returns false if the lane isn't queued.
-func (g *gates) withdraw(l *lane) bool {
+// withdraw removes a sublink from the queue. It returns false if the sublink isn't queued.
+func (g *gates) withdraw(l *sublink) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !l.waits {
 		return false
 	}
 	at := &g.all[l.n]
-	var before *lane
+	var before *sublink
 	for x := at.first; x != l; x = x.behind {
 		before = x
 	}

@@ -47,7 +47,7 @@ var _ changefeed.HurriedWriter = (*Writer)(nil)
 func (w *Writer) Hurry() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for i := range w.mu.lanes {
-		w.mu.lanes[i].catchUpLocked()
+	for i := range w.mu.sublinks {
+		w.mu.sublinks[i].catchUpLocked()
 	}
 }

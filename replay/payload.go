@@ -24,7 +24,7 @@ type payload struct {
 // newPayload compresses a request if that pays, and waits until the bandwidth limits allow it. If it
 // is a chunk, it follows the key after and has the given part number. The caller must release the
 // payload.
-func newPayload(ctx context.Context, l *lane, p *request, after []byte, part uint32) (*payload, error) {
+func newPayload(ctx context.Context, l *sublink, p *request, after []byte, part uint32) (*payload, error) {
 	w, size := l.w, uint64(len(p.buf))
 	h := &replaypb.Header{
 		Namespace: w.sink.namespace, Partition: l.n, Sender: w.sender, Names: p.names, Size: size, PlainSize: size,

@@ -9,7 +9,7 @@ import (
 type pace struct {
 	// look is how often a writer checks for due work.
 	look time.Duration
-	// Lanes that got no changes are told the stream's position after a pause of quiet in the
+	// Sublinks that got no changes are told the stream's position after a pause of quiet in the
 	// stream, and at intervals of at least busy while it continues.
 	quiet, busy time.Duration
 	// confirm is how often the source is told up to which time the target has its changes.
@@ -24,7 +24,7 @@ const (
 	// movesPerSecond is the target rate of requests without changes for all pairs of partitions
 	// while the source is busy. Each costs an entry in a target's log.
 	movesPerSecond = 500
-	// moveBytes is the size of events after which lanes that got none of them are told the
+	// moveBytes is the size of events after which sublinks that got none of them are told the
 	// position.
 	moveBytes = 64 << 20
 	// confirmWithin is the deadline of a confirmation to the source.
@@ -34,9 +34,9 @@ const (
 // tending is the state of tend between two ticks.
 type tending struct {
 	events  uint64
-	settled uint64    // value of events when all lanes knew the position
+	settled uint64    // value of events when all sublinks knew the position
 	quiet   time.Time // when the last new event was noticed
-	// moved: when lanes were last told a position. told: when all of them were last told a position
+	// moved: when sublinks were last told a position. told: when all of them were last told a position
 	// or a time.
 	moved     time.Time
 	told      time.Time
@@ -65,7 +65,7 @@ func (w *Writer) tend() {
 	}
 }
 
-// moves advances the checkpoints of lanes that got no changes.
+// moves advances the checkpoints of sublinks that got no changes.
 func (w *Writer) moves(t *tending, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -81,8 +81,8 @@ func (w *Writer) moves(t *tending, now time.Time) {
 		t.told = now
 	}
 	w.mu.bytes, w.mu.clocked, t.settled = 0, false, t.events
-	for i := range w.mu.lanes {
-		l := &w.mu.lanes[i]
+	for i := range w.mu.sublinks {
+		l := &w.mu.sublinks[i]
 		behind := l.checkpoint.Position.Compare(w.mu.last) < 0
 		if behind {
 			t.settled = t.events - 1 // check again at the next tick
@@ -97,9 +97,9 @@ func (w *Writer) moves(t *tending, now time.Time) {
 // brings the source's clock, which is the only news of it while the partition is idle.
 func (w *Writer) confirm(t *tending) {
 	w.mu.Lock()
-	least := w.mu.lanes[0].time
-	for i := range w.mu.lanes {
-		l := &w.mu.lanes[i]
+	least := w.mu.sublinks[0].time
+	for i := range w.mu.sublinks {
+		l := &w.mu.sublinks[i]
 		if l.needs || l.syncing {
 			least = 0
 		}
@@ -145,7 +145,7 @@ func (w *Writer) confirmedLocked(t *tending, least int64, err error) {
 	}
 }
 
-// endRetryLocked records that one lane or confirmation stopped retrying.
+// endRetryLocked records that one sublink or confirmation stopped retrying.
 func (w *Writer) endRetryLocked() {
 	if w.mu.trying--; w.mu.trying == 0 {
 		w.meter.Trying.Store(nil)

@@ -116,7 +116,7 @@ func putLength(b []byte, at int) {
 	b[at-1] = byte(n)
 }
 
-// appendSlice appends a lane's part of an event.
+// appendSlice appends a sublink's part of an event.
 func appendSlice(b []byte, at event.Position, numbers []uint32, part *event.Event) []byte {
 	b = reserveLength(b, tagSlice)
 	slice := len(b)

@@ -23,7 +23,7 @@ func (w *Writer) expectWayBack(ctx context.Context, top *replaypb.TopologyRespon
 		return nil
 	}
 	sends, err := s.client.sendsDatabases(ctx, db.Home, w.target.Cluster)
-	for number := range w.split.lanes.All() {
+	for number := range w.split.sublinks.All() {
 		if !sends || err != nil {
 			break
 		}

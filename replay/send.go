@@ -14,8 +14,8 @@ import (
 	"github.com/zankv/zankv/cluster/store"
 )
 
-// run sends the lane's requests until none is ready, one fails, or other lanes wait for the slot.
-func (w *Writer) run(l *lane) {
+// run sends the sublink's requests until none is ready, one fails, or other sublinks wait for the slot.
+func (w *Writer) run(l *sublink) {
 	defer w.work.Done()
 	defer w.sink.gates.leave(l.n)
 	for {
@@ -48,9 +48,9 @@ func (w *Writer) survivePanic() {
 	}
 }
 
-// try makes one attempt to send a lane's first request p, and those that follow it. It reports whether the lane may
-// continue at once.
-func (w *Writer) try(l *lane, p *request) bool {
+// try makes one attempt to send a sublink's first request p, and those that follow it. It reports whether the sublink
+// may continue at once.
+func (w *Writer) try(l *sublink, p *request) bool {
 	defer w.survivePanic()
 	err := w.resolve(l, p)
 	switch {
@@ -59,7 +59,7 @@ func (w *Writer) try(l *lane, p *request) bool {
 		defer w.mu.Unlock()
 		w.arrivedLocked(l, p, nil)
 	case err == nil:
-		err = fly(l, p)
+		err = runCall(l, p)
 	}
 	if err != nil {
 		w.backOffAfterError(l, err)
@@ -68,12 +68,12 @@ func (w *Writer) try(l *lane, p *request) bool {
 }
 
 // has reports whether the target already has all of a range.
-func (l *lane) has(p *request) bool {
+func (l *sublink) has(p *request) bool {
 	return !p.chunk && l.checkpoint.Compare(p.to) >= 0 && l.time >= p.time
 }
 
 // resolve asks the target for its checkpoint if the outcome of the last request is unknown.
-func (w *Writer) resolve(l *lane, p *request) error {
+func (w *Writer) resolve(l *sublink, p *request) error {
 	if !l.doubt {
 		return nil
 	}
@@ -102,9 +102,9 @@ func (w *Writer) resolve(l *lane, p *request) error {
 	return nil
 }
 
-// arrivedLocked records that the target has applied a lane's first request, or a part of it. resp is nil if the
+// arrivedLocked records that the target has applied a sublink's first request, or a part of it. resp is nil if the
 // target already had the range. It reports whether the target can take the requests that were sent behind it.
-func (w *Writer) arrivedLocked(l *lane, p *request, resp *replaypb.ApplyResponse) (inStep bool) {
+func (w *Writer) arrivedLocked(l *sublink, p *request, resp *replaypb.ApplyResponse) (inStep bool) {
 	l.endRetryLocked()
 	if resp != nil {
 		l.figures.applied += resp.Applied
@@ -139,7 +139,7 @@ func (w *Writer) arrivedLocked(l *lane, p *request, resp *replaypb.ApplyResponse
 }
 
 // chunkArrivedLocked records that the target has applied a chunk.
-func (w *Writer) chunkArrivedLocked(l *lane, p *request, resp *replaypb.ApplyResponse) (inStep bool) {
+func (w *Writer) chunkArrivedLocked(l *sublink, p *request, resp *replaypb.ApplyResponse) (inStep bool) {
 	s := l.more()
 	switch inStep = true; {
 	case p.end:
@@ -168,8 +168,8 @@ func (w *Writer) chunkArrivedLocked(l *lane, p *request, resp *replaypb.ApplyRes
 	return inStep
 }
 
-// backOffAfterError handles the error of a lane's first request: it schedules a retry or ends the writer.
-func (w *Writer) backOffAfterError(l *lane, err error) {
+// backOffAfterError handles the error of a sublink's first request: it schedules a retry or ends the writer.
+func (w *Writer) backOffAfterError(l *sublink, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	p := l.first
@@ -200,9 +200,9 @@ func (w *Writer) backOffAfterError(l *lane, err error) {
 	s.timer = time.AfterFunc(wait, func() { w.again(l) })
 }
 
-// again queues a lane for a slot, unless the writer is closed. Close removes lanes from the gates
+// again queues a sublink for a slot, unless the writer is closed. Close removes sublinks from the gates
 // only once, so none may enter a queue after that.
-func (w *Writer) again(l *lane) {
+func (w *Writer) again(l *sublink) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if l.state != nil {
@@ -216,8 +216,8 @@ func (w *Writer) again(l *lane) {
 	w.sink.gates.enter(l)
 }
 
-// endRetryLocked resets the lane's failure count after a successful call.
-func (l *lane) endRetryLocked() {
+// endRetryLocked resets the sublink's failure count after a successful call.
+func (l *sublink) endRetryLocked() {
 	s := l.state
 	if s == nil {
 		return

@@ -190,7 +190,7 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 		return nil, unconfirmed(err, t, topo.Cluster)
 	}
 	cut := store.Partitioning{Hash: topo.Hash, Partitions: uint32(len(topo.Partitions))}
-	w := newWriter(s, t, topo.Cluster, splitter{hash: hash, lanes: store.Partitioning{Hash: source, Partitions: t.Partitions}.Sharing(t.Partition, cut)}, source)
+	w := newWriter(s, t, topo.Cluster, splitter{hash: hash, sublinks: store.Partitioning{Hash: source, Partitions: t.Partitions}.Sharing(t.Partition, cut)}, source)
 	w.sender.History, w.sender.Born, w.sender.TargetPartitions = uint64(at.History), at.Born, cut.Partitions
 	if source, ok := s.confirm.(GrowingConfirmer); ok {
 		if w.growth, err = source.Growth(ctx, t.Spec.Namespace, t.Partitions); err != nil {
@@ -198,7 +198,7 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 			return nil, unconfirmed(err, t, topo.Cluster)
 		}
 	}
-	if err := to.register(ctx, w.split.lanes.At(0), func() error { return w.openLanes(ctx, told) }); err != nil {
+	if err := to.register(ctx, w.split.sublinks.At(0), func() error { return w.openSublinks(ctx, told) }); err != nil {
 		w.share.Leave()
 		return nil, err
 	}

@@ -14,9 +14,9 @@ import (
 // chunking controls how a snapshot is cut into chunks.
 type chunking struct {
 	// most is the maximum size of a chunk, unless a single row is larger. least is the size that a
-	// chunk reaches before it is sent, even if many lanes share little memory.
+	// chunk reaches before it is sent, even if many sublinks share little memory.
 	most, least int
-	// Lanes without rows are told how far the snapshot has come after this many bytes of it, or
+	// Sublinks without rows are told how far the snapshot has come after this many bytes of it, or
 	// after this time.
 	bytes int64
 	every time.Duration
@@ -25,22 +25,22 @@ type chunking struct {
 var usualChunks = chunking{most: 1 << 20, least: 16 << 10, bytes: 64 << 20, every: 10 * time.Second}
 
 // snapshot is the state of the full sync. The writer's caller owns all fields except base, time and
-// next, which lanes read too.
+// next, which sublinks read too.
 type snapshot struct {
 	// base is the snapshot's position, and time the source's clock there. The stream continues
-	// after position next. They are set while no lane is busy.
+	// after position next. They are set while no sublink is busy.
 	base event.Position
 	time int64
 	next event.Position
 
-	after []byte // the source leaves out the keys up to this one
-	begun bool
-	done  bool
-	lanes int    // number of lanes that get rows
-	key   []byte // of the last row
-	any   bool   // at least one row came
-	bytes int64  // since lanes were last told
-	told  time.Time
+	after    []byte // the source leaves out the keys up to this one
+	begun    bool
+	done     bool
+	sublinks int    // number of sublinks that get rows
+	key      []byte // of the last row
+	any      bool   // at least one row came
+	bytes    int64  // since sublinks were last told
+	told     time.Time
 }
 
 // Wants asks for a snapshot with tombstones. It leaves out the keys that every target partition
@@ -61,7 +61,7 @@ func (w *Writer) Wants() changefeed.Want {
 }
 
 // GoOn returns the position after which the log must continue once a snapshot of base is applied.
-// It is the lowest checkpoint of all lanes at that time.
+// It is the lowest checkpoint of all sublinks at that time.
 func (w *Writer) GoOn(base event.Position) event.Position {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -70,15 +70,15 @@ func (w *Writer) GoOn(base event.Position) event.Position {
 
 func (w *Writer) goOnLocked(base event.Position) event.Position {
 	next := base
-	syncs := map[*lane]bool{}
+	syncs := map[*sublink]bool{}
 	for _, l := range w.toSyncLocked() {
 		syncs[l] = true
 		if len(l.begunThrough()) > 0 && l.state.base.Compare(next) < 0 {
 			next = l.state.base
 		}
 	}
-	for i := range w.mu.lanes {
-		l := &w.mu.lanes[i]
+	for i := range w.mu.sublinks {
+		l := &w.mu.sublinks[i]
 		if at := lastComplete(l.checkpoint); !syncs[l] && at.Compare(next) < 0 {
 			next = at
 		}
@@ -86,12 +86,12 @@ func (w *Writer) goOnLocked(base event.Position) event.Position {
 	return next
 }
 
-// toSyncLocked returns the lanes that get the snapshot: those that need one. If none does, the
-// source's log no longer has the position to continue from, and all lanes get it.
-func (w *Writer) toSyncLocked() []*lane {
-	var need, all []*lane
-	for i := range w.mu.lanes {
-		l := &w.mu.lanes[i]
+// toSyncLocked returns the sublinks that get the snapshot: those that need one. If none does, the
+// source's log no longer has the position to continue from, and all sublinks get it.
+func (w *Writer) toSyncLocked() []*sublink {
+	var need, all []*sublink
+	for i := range w.mu.sublinks {
+		l := &w.mu.sublinks[i]
 		all = append(all, l)
 		if l.needs {
 			need = append(need, l)
@@ -105,7 +105,7 @@ func (w *Writer) toSyncLocked() []*lane {
 
 // begunThrough returns the last key that the target has from a full sync in progress, or nil if
 // there is none.
-func (l *lane) begunThrough() []byte {
+func (l *sublink) begunThrough() []byte {
 	if !l.needs || l.state == nil {
 		return nil
 	}
@@ -128,23 +128,23 @@ func (w *Writer) BeginSnapshot(ctx context.Context, base *changefeed.Base) error
 		defer w.mu.Unlock()
 		return w.mu.err
 	}
-	lanes := w.toSyncLocked()
+	sublinks := w.toSyncLocked()
 	at := base.Stamp.Position
-	w.snap = snapshot{base: at, time: base.Time, next: w.goOnLocked(at), after: w.snap.after, begun: true, lanes: len(lanes), told: time.Now()}
+	w.snap = snapshot{base: at, time: base.Time, next: w.goOnLocked(at), after: w.snap.after, begun: true, sublinks: len(sublinks), told: time.Now()}
 	w.mu.complete = nil
 	w.mu.Unlock()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	defer context.AfterFunc(w.ctx, stop)()
-	picked := map[*lane]bool{}
-	for _, l := range lanes {
+	picked := map[*sublink]bool{}
+	for _, l := range sublinks {
 		picked[l] = true
 	}
-	err := w.each(ctx, func(ctx context.Context, l *lane) error {
+	err := w.each(ctx, func(ctx context.Context, l *sublink) error {
 		if !picked[l] {
 			return nil
 		}
-		return w.beginLane(ctx, l, base)
+		return w.beginSublink(ctx, l, base)
 	})
 	if err != nil && ctx.Err() != nil {
 		return ended(ctx, w, err)
@@ -168,8 +168,8 @@ func ended(ctx context.Context, w *Writer, err error) error {
 	return err
 }
 
-// beginLane begins the full sync of one target partition.
-func (w *Writer) beginLane(ctx context.Context, l *lane, base *changefeed.Base) error {
+// beginSublink begins the full sync of one target partition.
+func (w *Writer) beginSublink(ctx context.Context, l *sublink, base *changefeed.Base) error {
 	req := &replaypb.BeginRequest{Namespace: w.sink.namespace, Partition: l.n, Sender: w.sender, Base: pbPosition(base.Stamp.Position), Time: base.Time, Horizons: base.Horizons, Gaps: gapsPB(base.Gaps)}
 	told := func(err error) {
 		w.meter.Trying.Store(failure(err, "partition %d of %s: the full sync can't begin", l.n, w.sink.where()))
@@ -209,7 +209,7 @@ func (w *Writer) Rows(ctx context.Context, ev *event.Event, names event.Names) e
 		return nil
 	}
 	begin := w.counts.begin()
-	need := w.split.rows(ev, w.mu.lanes)
+	need := w.split.rows(ev, w.mu.sublinks)
 	big, err := w.reserve(ctx, need)
 	if err != nil {
 		return err
@@ -224,7 +224,7 @@ func (w *Writer) Rows(ctx context.Context, ev *event.Event, names event.Names) e
 	return nil
 }
 
-// putRows distributes rows to their lanes. A chunk that is sealed before the new rows are in covers
+// putRows distributes rows to their sublinks. A chunk that is sealed before the new rows are in covers
 // only the keys that were complete before them.
 func (w *Writer) putRows(ev *event.Event, names event.Names, big *large) {
 	w.mu.Lock()
@@ -232,15 +232,15 @@ func (w *Writer) putRows(ev *event.Event, names event.Names, big *large) {
 	w.setNamesLocked(names)
 	for _, n := range w.split.touched {
 		_, part := w.split.part(n, ev, &w.scratch)
-		w.mu.lanes[n].rowsLocked(part, big)
+		w.mu.sublinks[n].rowsLocked(part, big)
 	}
 	if big != nil {
 		w.unrefLocked(big)
 	}
 	w.completeLocked(ev)
-	target := w.sink.chunks.target(w.share.Limit(), w.snap.lanes, w.rangeBytes)
+	target := w.sink.chunks.target(w.share.Limit(), w.snap.sublinks, w.rangeBytes)
 	for _, n := range w.split.touched {
-		l := &w.mu.lanes[n]
+		l := &w.mu.sublinks[n]
 		if p := l.last; p != nil && (p.large != nil || len(p.buf) >= target) {
 			l.sealLocked()
 			l.kickLocked()
@@ -248,13 +248,13 @@ func (w *Writer) putRows(ev *event.Event, names event.Names, big *large) {
 	}
 }
 
-// target returns the size at which a chunk is sent, if so many lanes share so much memory.
-func (c *chunking) target(share int64, lanes, rangeBytes int) int {
-	return max(min(int(share)/(2*max(lanes, 1)), c.most, rangeBytes), c.least)
+// target returns the size at which a chunk is sent, if so many sublinks share so much memory.
+func (c *chunking) target(share int64, sublinks, rangeBytes int) int {
+	return max(min(int(share)/(2*max(sublinks, 1)), c.most, rangeBytes), c.least)
 }
 
-// rowsLocked appends rows to the lane's last chunk.
-func (l *lane) rowsLocked(part *event.Event, big *large) {
+// rowsLocked appends rows to the sublink's last chunk.
+func (l *sublink) rowsLocked(part *event.Event, big *large) {
 	need := 2 * lengthBytes
 	for i := range part.Mutations {
 		need += int(sizeOf(&part.Mutations[i]))
@@ -290,12 +290,12 @@ func (w *Writer) completeLocked(ev *event.Event) {
 	w.snap.key, w.snap.any = append(w.snap.key[:0], last...), true
 }
 
-// cover has every lane tell its target up to which key the snapshot has come, with or without rows.
+// cover has every sublink tell its target up to which key the snapshot has come, with or without rows.
 func (w *Writer) cover() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for i := range w.mu.lanes {
-		l := &w.mu.lanes[i]
+	for i := range w.mu.sublinks {
+		l := &w.mu.sublinks[i]
 		if !l.syncing || l.first == nil && bytes.Compare(l.more().covered, w.mu.complete) >= 0 {
 			continue
 		}
@@ -304,7 +304,7 @@ func (w *Writer) cover() {
 }
 
 // endLocked makes the last chunk ready to send at its current size.
-func (l *lane) endLocked(end bool) {
+func (l *sublink) endLocked(end bool) {
 	if p := l.last; p != nil && p.sealed && !end && bytes.Compare(l.more().covered, l.w.mu.complete) >= 0 {
 		return
 	}
@@ -323,15 +323,15 @@ func (w *Writer) flushLargeChunks() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var sum, n int
-	waiting := func(l *lane) bool { return l.last != nil && !l.last.ready }
-	for i := range w.mu.lanes {
-		if l := &w.mu.lanes[i]; waiting(l) {
+	waiting := func(l *sublink) bool { return l.last != nil && !l.last.ready }
+	for i := range w.mu.sublinks {
+		if l := &w.mu.sublinks[i]; waiting(l) {
 			sum += len(l.last.buf)
 			n++
 		}
 	}
-	for i := range w.mu.lanes {
-		if l := &w.mu.lanes[i]; waiting(l) && len(l.last.buf)*n >= sum {
+	for i := range w.mu.sublinks {
+		if l := &w.mu.sublinks[i]; waiting(l) && len(l.last.buf)*n >= sum {
 			l.last.ready = true
 			l.kickLocked()
 		}
@@ -345,8 +345,8 @@ func (w *Writer) EndSnapshot(ctx context.Context) error {
 		return err
 	}
 	w.mu.Lock()
-	for i := range w.mu.lanes {
-		if l := &w.mu.lanes[i]; l.syncing {
+	for i := range w.mu.sublinks {
+		if l := &w.mu.sublinks[i]; l.syncing {
 			l.endLocked(true)
 		}
 	}
@@ -358,17 +358,17 @@ func (w *Writer) EndSnapshot(ctx context.Context) error {
 	defer w.mu.Unlock()
 	w.snap.done, w.joined = true, false
 	w.mu.reached, w.mu.last, w.mu.time = w.snap.next, w.snap.next, w.snap.time
-	for i := range w.mu.lanes {
-		w.mu.time = min(w.mu.time, w.mu.lanes[i].time)
+	for i := range w.mu.sublinks {
+		w.mu.time = min(w.mu.time, w.mu.sublinks[i].time)
 	}
 	w.mu.marks.begin(sample{position: w.snap.next, time: w.mu.time})
 	return nil
 }
 
-// emptyLocked reports whether all lanes are empty.
+// emptyLocked reports whether all sublinks are empty.
 func (w *Writer) emptyLocked() bool {
-	for i := range w.mu.lanes {
-		if w.mu.lanes[i].first != nil {
+	for i := range w.mu.sublinks {
+		if w.mu.sublinks[i].first != nil {
 			return false
 		}
 	}

@@ -19,19 +19,19 @@ func hashOf(name string, partitions uint32) (func(key []byte) uint32, error) {
 	return store.Partitioning{Hash: name, Partitions: partitions}.PartitionOf, nil
 }
 
-// splitter assigns the mutations of an event to lanes. The writer's caller owns it.
+// splitter assigns the mutations of an event to sublinks. The writer's caller owns it.
 type splitter struct {
-	hash  func(key []byte) uint32
-	lanes store.Numbers // the target partitions that have a lane, in order
-	peer  string        // the target's cluster id
-	self  event.ClusterNumber
+	hash     func(key []byte) uint32
+	sublinks store.Numbers // the target partitions that have a sublink, in order
+	peer     string        // the target's cluster id
+	self     event.ClusterNumber
 
-	touched []uint32        // the lanes that get a part of the event
-	of      []uint32        // lane of each mutation, or nowhere or everywhere
-	all     bool            // a mutation goes to every lane
-	stray   *event.Mutation // a mutation whose key belongs to no lane; it points into the event
-	// Linked lists of each lane's mutations. first and last have, by lane, the mutation's number
-	// plus one, or 0 for none. next has, by mutation, the next one of the same lane.
+	touched []uint32        // the sublinks that get a part of the event
+	of      []uint32        // sublink of each mutation, or nowhere or everywhere
+	all     bool            // a mutation goes to every sublink
+	stray   *event.Mutation // a mutation whose key belongs to no sublink; it points into the event
+	// Linked lists of each sublink's mutations. first and last have, by sublink, the mutation's number
+	// plus one, or 0 for none. next has, by mutation, the next one of the same sublink.
 	first, last []uint32
 	next        []uint32
 	picked      []event.Mutation
@@ -51,12 +51,12 @@ func (s *splitter) begin() {
 		s.first[n], s.last[n] = 0, 0
 	}
 	if s.first == nil {
-		s.first, s.last = make([]uint32, s.lanes.Count), make([]uint32, s.lanes.Count)
+		s.first, s.last = make([]uint32, s.sublinks.Count), make([]uint32, s.sublinks.Count)
 	}
 	s.touched, s.of, s.next, s.dropped, s.all, s.stray = s.touched[:0], s.of[:0], s.next[:0], 0, false, nil
 }
 
-// add records the lane of the next mutation and returns the approximate number of bytes that it
+// add records the sublink of the next mutation and returns the approximate number of bytes that it
 // needs there.
 func (s *splitter) add(m *event.Mutation, to uint32) (need int64) {
 	s.of, s.next = append(s.of, to), append(s.next, 0)
@@ -78,7 +78,7 @@ func (s *splitter) add(m *event.Mutation, to uint32) (need int64) {
 	return need + sizeOf(m)
 }
 
-// assign splits an event and returns the approximate size of its parts. 0 means that no lane gets
+// assign splits an event and returns the approximate size of its parts. 0 means that no sublink gets
 // anything.
 func (s *splitter) assign(ev *event.Event, names event.Names) (need int64) {
 	s.begin()
@@ -93,7 +93,7 @@ func (s *splitter) assign(ev *event.Event, names event.Names) (need int64) {
 	}
 	if s.all {
 		s.touched = s.touched[:0]
-		for n := range s.lanes.Count {
+		for n := range s.sublinks.Count {
 			s.touched = append(s.touched, n)
 		}
 	}
@@ -130,7 +130,7 @@ func (s *splitter) drops(m *event.Mutation) bool {
 	return m.Expires() || m.Origin != nil && s.self != 0 && m.Origin.Cluster == s.self
 }
 
-// destination returns the lane of a mutation.
+// destination returns the sublink of a mutation.
 func (s *splitter) destination(m *event.Mutation) uint32 {
 	switch {
 	case s.drops(m):
@@ -138,12 +138,12 @@ func (s *splitter) destination(m *event.Mutation) uint32 {
 	case m.Op == event.OpRange:
 		return everywhere
 	}
-	return s.lane(m)
+	return s.sublink(m)
 }
 
-// lane returns the lane of the mutation's key.
-func (s *splitter) lane(m *event.Mutation) uint32 {
-	n, ok := s.lanes.Index(s.hash(m.Key))
+// sublink returns the sublink of the mutation's key.
+func (s *splitter) sublink(m *event.Mutation) uint32 {
+	n, ok := s.sublinks.Index(s.hash(m.Key))
 	if !ok {
 		s.stray = m
 		return nowhere
@@ -161,7 +161,7 @@ func sizeOf(m *event.Mutation) int64 {
 	return int64(n)
 }
 
-// part returns the lane's part of an event and the numbers of its mutations. numbers is nil if they
+// part returns the sublink's part of an event and the numbers of its mutations. numbers is nil if they
 // are consecutive from 0. part is scratch, filled in. Both are valid until the next call.
 func (s *splitter) part(n uint32, ev, scratch *event.Event) (numbers []uint32, part *event.Event) {
 	s.numbers = s.numbers[:0]
@@ -189,14 +189,14 @@ func (s *splitter) part(n uint32, ev, scratch *event.Event) (numbers []uint32, p
 	return numbers, scratch
 }
 
-// rows splits snapshot rows and returns their approximate size. A row goes to the lane of its key,
-// unless that lane already has it.
-func (s *splitter) rows(ev *event.Event, lanes []lane) (need int64) {
+// rows splits snapshot rows and returns their approximate size. A row goes to the sublink of its key,
+// unless that sublink already has it.
+func (s *splitter) rows(ev *event.Event, sublinks []sublink) (need int64) {
 	s.begin()
 	for i := range ev.Mutations {
 		m := &ev.Mutations[i]
-		to := s.lane(m)
-		if to != nowhere && !lanes[to].wantsRow(m.Key) {
+		to := s.sublink(m)
+		if to != nowhere && !sublinks[to].wantsRow(m.Key) {
 			to = nowhere
 		}
 		need += s.add(m, to)

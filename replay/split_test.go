@@ -26,7 +26,7 @@ func TestSplit(t *testing.T) {
 		{Op: event.OpSet, Key: keys[1]}, {Op: event.OpSet, Key: keys[2], Origin: from(3)}, {Op: event.OpExpire, Key: keys[2]}, {Op: event.OpDel, Key: keys[3], Origin: from(2)},
 		{Op: event.OpSet, Key: keys[1]}, {Op: event.OpSet, Key: keys[0]},
 	}}
-	s := splitter{hash: hash, lanes: store.Numbers{Step: 1, Count: partitions}, peer: "dst"}
+	s := splitter{hash: hash, sublinks: store.Numbers{Step: 1, Count: partitions}, peer: "dst"}
 	if s.assign(ev, names); !reflect.DeepEqual(s.touched, []uint32{1, 3, 0}) || s.dropped != 2 {
 		t.Errorf("goes to %v, %d dropped", s.touched, s.dropped)
 	}
@@ -76,21 +76,21 @@ func TestHashOf(t *testing.T) {
 	}
 }
 
-// Only some target partitions have lanes. A key of another partition is reported, not dropped.
+// Only some target partitions have sublinks. A key of another partition is reported, not dropped.
 func TestSplitStray(t *testing.T) {
 	hash := func(key []byte) uint32 { return uint32(key[0]) }
-	s := splitter{hash: hash, lanes: store.Numbers{First: 3, Step: 2, Count: 3}, peer: "dst"}
+	s := splitter{hash: hash, sublinks: store.Numbers{First: 3, Step: 2, Count: 3}, peer: "dst"}
 	ev := &event.Event{Mutations: []event.Mutation{{Op: event.OpSet, Key: []byte{7}}, {Op: event.OpSet, Key: []byte{3}}, {Op: event.OpExpire, Key: []byte{4}}}}
 	names := event.Names{"", "src", "dst"}
 	if s.assign(ev, names); !reflect.DeepEqual(s.touched, []uint32{2, 0}) || s.stray != nil {
-		t.Errorf("goes to lanes %v, stray %v", s.touched, s.stray)
+		t.Errorf("goes to sublinks %v, stray %v", s.touched, s.stray)
 	}
 	for _, key := range []byte{0, 2, 4, 6, 9} {
 		ev.Mutations[1].Key = []byte{key}
 		if s.assign(ev, names); s.stray != &ev.Mutations[1] {
 			t.Errorf("of partition %d: stray %v", key, s.stray)
 		}
-		if s.rows(ev, make([]lane, 3)); s.stray == nil {
+		if s.rows(ev, make([]sublink, 3)); s.stray == nil {
 			t.Errorf("a row of partition %d isn't stray", key)
 		}
 	}

@@ -76,9 +76,9 @@ func (w *Writer) stats() PartitionStats {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	p := PartitionStats{Partition: w.target.Partition, Reached: w.mu.reached, Time: w.mu.time, Confirmed: w.mu.confirmed, Held: w.share.Held()}
-	p.Targets = make([]TargetStats, len(w.mu.lanes))
-	for i := range w.mu.lanes {
-		l := &w.mu.lanes[i]
+	p.Targets = make([]TargetStats, len(w.mu.sublinks))
+	for i := range w.mu.sublinks {
+		l := &w.mu.sublinks[i]
 		p.Targets[i] = l.statsLocked()
 		p.Syncing = p.Syncing || p.Targets[i].Syncing
 		p.Targets[i].Leader = w.sink.client.cluster.Leader(w.sink.namespace, l.n)
@@ -86,7 +86,7 @@ func (w *Writer) stats() PartitionStats {
 	return p
 }
 
-func (l *lane) statsLocked() TargetStats {
+func (l *sublink) statsLocked() TargetStats {
 	f := &l.figures
 	t := TargetStats{Partition: l.n, Reached: l.checkpoint, Time: l.time, Syncing: l.needs || l.syncing, Ranges: f.ranges, Chunks: f.chunks, Retries: f.retries,
 		Applied: f.applied, Skipped: f.skipped, Conflicts: f.conflicts}

@@ -34,7 +34,7 @@ type Config struct {
 	Bandwidth int64
 	// Zstd turns on compression wherever the line is distant, narrow or limited by Bandwidth.
 	Zstd bool
-	// RangeBytes is the size, before compression, up to which a range grows on a busy lane.
+	// RangeBytes is the size, before compression, up to which a range grows on a busy sublink.
 	// A larger event goes alone.
 	RangeBytes int
 	// Idle is how often an idle target partition gets a new checkpoint without changes.

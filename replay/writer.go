@@ -22,7 +22,7 @@ import (
 
 // Writer is the changefeed.Writer of one source partition.
 //
-// The caller's goroutine fills the lanes, and their flights empty them. They meet under mu.
+// The caller's goroutine fills the sublinks, and their calls empty them. They meet under mu.
 type Writer struct {
 	sink    *Sink
 	target  changefeed.Target
@@ -40,7 +40,7 @@ type Writer struct {
 	rangeBytes int
 	why        string           // reason for the full sync, from a target partition
 	room       *changefeed.Room // nil unless a target partition limits a growth
-	// interval is how often a lane without changes gets a new checkpoint while the source is busy.
+	// interval is how often a sublink without changes gets a new checkpoint while the source is busy.
 	interval time.Duration
 
 	// Only the caller's goroutine uses these.
@@ -52,11 +52,11 @@ type Writer struct {
 
 	mu struct {
 		sync.Mutex
-		// lanes lead to the target partitions that can share keys with the source partition, in
+		// sublinks lead to the target partitions that can share keys with the source partition, in
 		// order.
-		lanes []lane
+		sublinks []sublink
 		// The stream has come up to reached, and time is the source's clock there. last is the
-		// position of the last event. events counts the events, bytes their size since lanes were
+		// position of the last event. events counts the events, bytes their size since sublinks were
 		// last told a position.
 		reached event.Position
 		time    int64
@@ -69,14 +69,14 @@ type Writer struct {
 		// complete is the last key of the snapshot of which all rows came.
 		complete  []byte
 		confirmed int64
-		// moment is the source's latest answer to Confirm. clocked: lanes have to be told its time.
+		// moment is the source's latest answer to Confirm. clocked: sublinks have to be told its time.
 		moment  Moment
 		clocked bool
 		// origins are those of the last answer whose position the stream has reached. ahead is the
 		// oldest answer with origins that it hasn't reached.
 		origins *replaypb.Origins
 		ahead   Moment
-		trying  int // number of lanes that retry a call, plus one while confirmations fail
+		trying  int // number of sublinks that retry a call, plus one while confirmations fail
 		err     error
 		closed  bool
 	}
@@ -84,12 +84,12 @@ type Writer struct {
 	failed   chan struct{}
 	ctx      context.Context
 	stop     context.CancelFunc
-	work     sync.WaitGroup // busy lanes, and tend
+	work     sync.WaitGroup // busy sublinks, and tend
 }
 
 var _ changefeed.StateWriter = (*Writer)(nil)
 
-// newWriter returns a writer with a lane to each of split's target partitions. cluster is the
+// newWriter returns a writer with a sublink to each of split's target partitions. cluster is the
 // target's id, and source the partition hash of the source's namespace.
 func newWriter(s *Sink, t changefeed.Target, cluster string, split splitter, source string) *Writer {
 	w := &Writer{
@@ -101,19 +101,19 @@ func newWriter(s *Sink, t changefeed.Target, cluster string, split splitter, sou
 	w.limit.PerSecond = t.Spec.BandwidthBytes
 	w.share = t.Budget.Join()
 	w.split.peer = cluster
-	w.mu.lanes = make([]lane, split.lanes.Count)
-	for i := range w.mu.lanes {
-		w.mu.lanes[i].w, w.mu.lanes[i].n = w, split.lanes.At(uint32(i))
+	w.mu.sublinks = make([]sublink, split.sublinks.Count)
+	for i := range w.mu.sublinks {
+		w.mu.sublinks[i].w, w.mu.sublinks[i].n = w, split.sublinks.At(uint32(i))
 	}
-	// an estimate: the other source partitions have about as many lanes
-	pairs := time.Duration(len(w.mu.lanes)) * time.Duration(t.Partitions)
+	// an estimate: the other source partitions have about as many sublinks
+	pairs := time.Duration(len(w.mu.sublinks)) * time.Duration(t.Partitions)
 	w.interval = min(max(pairs*time.Second/movesPerSecond, s.pace.busy), s.config.Idle)
 	return w
 }
 
-// openLanes asks the target partitions for the sender's checkpoints.
-func (w *Writer) openLanes(ctx context.Context, told func(error)) error {
-	err := w.each(ctx, func(ctx context.Context, l *lane) error {
+// openSublinks asks the target partitions for the sender's checkpoints.
+func (w *Writer) openSublinks(ctx context.Context, told func(error)) error {
+	err := w.each(ctx, func(ctx context.Context, l *sublink) error {
 		began := time.Now()
 		place, err := l.open(ctx, told)
 		if err != nil {
@@ -148,10 +148,10 @@ func (w *Writer) learn(r *replaypb.OpenResponse) {
 	}
 }
 
-// each calls do for every lane, at most openAtOnce at a time in the whole sink.
-func (w *Writer) each(ctx context.Context, do func(context.Context, *lane) error) error {
+// each calls do for every sublink, at most openAtOnce at a time in the whole sink.
+func (w *Writer) each(ctx context.Context, do func(context.Context, *sublink) error) error {
 	g, ctx := errgroup.WithContext(ctx)
-	for i := range w.mu.lanes {
+	for i := range w.mu.sublinks {
 		select {
 		case w.sink.opening <- struct{}{}:
 		case <-ctx.Done():
@@ -162,7 +162,7 @@ func (w *Writer) each(ctx context.Context, do func(context.Context, *lane) error
 		}
 		g.Go(func() error {
 			defer func() { <-w.sink.opening }()
-			return do(ctx, &w.mu.lanes[i])
+			return do(ctx, &w.mu.sublinks[i])
 		})
 	}
 	return g.Wait()
@@ -174,8 +174,8 @@ func (w *Writer) each(ctx context.Context, do func(context.Context, *lane) error
 func (w *Writer) resumePosition() changefeed.Resume {
 	r := changefeed.Resume{Known: true, Decides: true, Time: math.MaxInt64, History: event.History(w.sender.History)}
 	first := true
-	for i := range w.mu.lanes {
-		l := &w.mu.lanes[i]
+	for i := range w.mu.sublinks {
+		l := &w.mu.sublinks[i]
 		if l.needs {
 			r.InSnapshot, r.Why = true, w.why
 			continue
@@ -249,8 +249,8 @@ func (w *Writer) Durable() changefeed.Reached {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	least := w.mu.reached
-	for i := range w.mu.lanes {
-		l := &w.mu.lanes[i]
+	for i := range w.mu.sublinks {
+		l := &w.mu.sublinks[i]
 		if l.syncing || l.needs {
 			return changefeed.Reached{}
 		}
@@ -275,13 +275,13 @@ func (w *Writer) Close() error {
 		return nil
 	}
 	w.stop()
-	for i := range w.mu.lanes {
-		w.mu.lanes[i].abandon()
+	for i := range w.mu.sublinks {
+		w.mu.sublinks[i].abandon()
 	}
 	w.work.Wait()
 	w.mu.Lock()
-	for i := range w.mu.lanes {
-		w.mu.lanes[i].dropLocked()
+	for i := range w.mu.sublinks {
+		w.mu.sublinks[i].dropLocked()
 	}
 	w.mu.Unlock()
 	w.meter.Trying.Store(nil)
@@ -311,7 +311,7 @@ func (w *Writer) Event(ctx context.Context, st *event.Stamp, ev *event.Event, na
 }
 
 // reserve waits for the memory that the split event needs. It fails the writer if a key belongs to no
-// lane, because that change would be lost.
+// sublink, because that change would be lost.
 func (w *Writer) reserve(ctx context.Context, need int64) (*large, error) {
 	if m := w.split.stray; m != nil {
 		return nil, w.fail(&changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeInternal, Final: true,
@@ -337,7 +337,7 @@ func (w *Writer) usable() error {
 }
 
 // checkHistoryLocked reports whether the stream still has the history for which the target's checkpoints were
-// opened. If the source was rebuilt or restored since, the writer fails. The next writer's lanes
+// opened. If the source was rebuilt or restored since, the writer fails. The next writer's sublinks
 // will find that they need a full sync.
 func (w *Writer) checkHistoryLocked(h event.History) bool {
 	if !h.Differs(event.History(w.sender.History)) {
@@ -380,13 +380,13 @@ func (w *Writer) setNamesLocked(names event.Names) {
 	}
 }
 
-// put distributes an event to its lanes.
+// put distributes an event to its sublinks.
 func (w *Writer) put(st *event.Stamp, ev *event.Event, names event.Names, big *large, need int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.setNamesLocked(names)
 	for _, n := range w.split.touched {
-		l := &w.mu.lanes[n]
+		l := &w.mu.sublinks[n]
 		if l.checkpoint.Position.Compare(st.Position) > 0 || l.checkpoint == (store.MutationPosition{Position: st.Position, Done: store.AllDone}) {
 			continue // the target already has it
 		}
@@ -436,14 +436,14 @@ func (w *Writer) Heartbeat(_ context.Context, position event.Position, last *eve
 	w.momentLocked()
 	w.mu.marks.add(sample{position: position, chain: last.Chain, time: at})
 	if position.Compare(w.mu.last) > 0 { // the stream pauses, perhaps because the source has closed
-		for i := range w.mu.lanes {
-			w.mu.lanes[i].catchUpLocked()
+		for i := range w.mu.sublinks {
+			w.mu.sublinks[i].catchUpLocked()
 		}
 	}
 	return nil
 }
 
-// Flush only publishes counters. Lanes send without being asked, and positions without changes
+// Flush only publishes counters. Sublinks send without being asked, and positions without changes
 // follow when the stream pauses.
 func (w *Writer) Flush(context.Context) error {
 	if err := w.usable(); err != nil {

@@ -146,7 +146,7 @@ func (s *stream) addReceipt(ctx context.Context, disruptions int64) error {
 	if s.auditor == nil {
 		return nil
 	}
-	r := receipt{topic: hashTopicID(s.topicID), next: s.next, batch: s.producer.hash(), checked: disruptions}
+	r := sinkReceipt{topic: hashTopicID(s.topicID), next: s.next, batch: s.producer.hash(), checked: disruptions}
 	return s.auditor.add(ctx, place{s.topic, s.partition}, r)
 }
 

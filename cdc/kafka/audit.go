@@ -36,7 +36,7 @@ type auditor struct {
 // openAuditor checks the receipts of a checkpoint, unless they are of another store than the writer's.
 func (s *Sink) openAuditor(ctx context.Context, t *changefeed.Target, store string) (*auditor, error) {
 	a := &auditor{sink: s}
-	var receipts map[place]receipt
+	var receipts map[place]sinkReceipt
 	var err error
 	if t.Store == store {
 		if receipts, err = parseReceipts(t.Receipts); err != nil {
@@ -100,7 +100,7 @@ func (a *auditor) audit(ctx context.Context, since time.Time, lost onLoss) error
 	return nil
 }
 
-func (a *auditor) auditTopic(ctx context.Context, topic string, receipts map[place]receipt, since time.Time,
+func (a *auditor) auditTopic(ctx context.Context, topic string, receipts map[place]sinkReceipt, since time.Time,
 	lost onLoss) error {
 	var trying *changefeed.Error
 	found, err := a.sink.lookUp(ctx, topic, since, func(err error) {

@@ -154,9 +154,10 @@ func TestSweepTakesReceipts(t *testing.T) {
 
 func TestNewestReceiptsAreSaved(t *testing.T) {
 	const n = 5000
-	all := map[place]receipt{}
+	all := map[place]sinkReceipt{}
 	for i := range n {
-		all[place{fmt.Sprint("t", i/3), uint32(i % 3)}] = receipt{0xabc, int64(i), 0xdef, unchecked, int64(i + 1 - n)}
+		at := place{fmt.Sprint("t", i/3), uint32(i % 3)}
+		all[at] = sinkReceipt{0xabc, int64(i), 0xdef, unchecked, int64(i + 1 - n)}
 	}
 	text := formatReceipts(all)
 	saved, err := parseReceipts(text)

@@ -19,15 +19,15 @@ type ledger struct {
 
 	mu struct {
 		sync.Mutex
-		receipts map[place]receipt
+		receipts map[place]sinkReceipt
 		order    int64  // of the newest receipt
 		text     string // the formatted receipts; "" after a change
 	}
 }
 
-func newLedger(cl *cluster, meter *changefeed.Meter, receipts map[place]receipt) *ledger {
+func newLedger(cl *cluster, meter *changefeed.Meter, receipts map[place]sinkReceipt) *ledger {
 	l := &ledger{cluster: cl, meter: meter}
-	l.mu.receipts = map[place]receipt{}
+	l.mu.receipts = map[place]sinkReceipt{}
 	maps.Copy(l.mu.receipts, receipts)
 	return l
 }
@@ -43,13 +43,13 @@ func (l *ledger) Receipts() string {
 }
 
 // byTopic returns a copy of the receipts.
-func (l *ledger) byTopic() map[string]map[place]receipt {
+func (l *ledger) byTopic() map[string]map[place]sinkReceipt {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	all := map[string]map[place]receipt{}
+	all := map[string]map[place]sinkReceipt{}
 	for at, r := range l.mu.receipts {
 		if all[at.topic] == nil {
-			all[at.topic] = map[place]receipt{}
+			all[at.topic] = map[place]sinkReceipt{}
 		}
 		all[at.topic][at] = r
 	}
@@ -57,7 +57,7 @@ func (l *ledger) byTopic() map[string]map[place]receipt {
 }
 
 // add takes a new receipt, unless the partition has lost the batch of the one before.
-func (l *ledger) add(ctx context.Context, at place, r receipt) error {
+func (l *ledger) add(ctx context.Context, at place, r sinkReceipt) error {
 	l.mu.Lock()
 	before, known := l.mu.receipts[at]
 	l.mu.Unlock()
@@ -74,7 +74,7 @@ func (l *ledger) add(ctx context.Context, at place, r receipt) error {
 	return nil
 }
 
-func (l *ledger) putLocked(at place, r receipt) {
+func (l *ledger) putLocked(at place, r sinkReceipt) {
 	l.mu.order++
 	r.order = l.mu.order
 	l.mu.receipts[at], l.mu.text = r, ""
@@ -89,7 +89,7 @@ func (l *ledger) forget(at place) {
 
 // verify returns an error with CodeSinkBehind if a receipt's batch is lost. topic is the hash of the topic's present
 // id. It asks the broker only after a disruption.
-func (l *ledger) verify(ctx context.Context, at place, r receipt, topic uint32) error {
+func (l *ledger) verify(ctx context.Context, at place, r sinkReceipt, topic uint32) error {
 	if r.topic != topic {
 		return l.lose(at, r, fmt.Sprintf("topic %s was deleted and recreated", at.topic))
 	}
@@ -115,12 +115,12 @@ func (l *ledger) verify(ctx context.Context, at place, r receipt, topic uint32) 
 	return nil
 }
 
-func (l *ledger) loseTopic(at place, r receipt) error {
+func (l *ledger) loseTopic(at place, r sinkReceipt) error {
 	return l.lose(at, r, fmt.Sprintf("topic %s was deleted", at.topic))
 }
 
 // lose returns the error for a lost batch. Its receipt becomes the newest, so that the next writer surely gets it.
-func (l *ledger) lose(at place, r receipt, what string) error {
+func (l *ledger) lose(at place, r sinkReceipt, what string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r.checked = unchecked

@@ -29,7 +29,7 @@ type listing struct {
 	lineage *changefeed.Lineage
 	meter   *changefeed.Meter // may be nil
 	// relyOn, if set, gets the last batch with a listed record of each partition.
-	relyOn func(context.Context, place, receipt) error
+	relyOn func(context.Context, place, sinkReceipt) error
 }
 
 // List implements message.Lister.
@@ -71,7 +71,7 @@ func (a *spread) listing(ctx context.Context) (*listing, error) {
 
 // relyOn adds a receipt for records that a sweep has read. They may be tombstones of an ancestor or of another
 // cluster, in a partition that this writer never writes to.
-func (a *spread) relyOn(ctx context.Context, at place, r receipt) error {
+func (a *spread) relyOn(ctx context.Context, at place, r sinkReceipt) error {
 	shape, err := a.shape(ctx, at.topic)
 	if err != nil {
 		return err
@@ -150,7 +150,7 @@ func (l *listing) partition(ctx context.Context, at place, end int64, visit func
 	}
 	c.offset = first
 	var r record
-	last := receipt{checked: l.sink.cluster.disruptions.Load()}
+	last := sinkReceipt{checked: l.sink.cluster.disruptions.Load()}
 	known := !l.sink.config.byTable() // the topic is this changefeed's
 	err = c.each(ctx, end, func() error {
 		for !c.info.control {

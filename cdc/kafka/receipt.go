@@ -15,9 +15,9 @@ import (
 	"github.com/zankv/zankv/cdc/changefeed"
 )
 
-// receipt identifies a record batch that a partition had. A broker loses only the end of a partition, so while it has
-// this batch, it has lost nothing before it.
-type receipt struct {
+// sinkReceipt identifies a record batch that a partition had. A broker loses only the end of a partition, so while it
+// has this batch, it has lost nothing before it.
+type sinkReceipt struct {
 	topic uint32 // hash of the topic's id
 	next  int64  // offset after the batch
 	batch uint32 // hash of the batch's producer id, epoch and first sequence number; compaction keeps those
@@ -40,7 +40,7 @@ func (p producer) hash() uint32 {
 // hasLost reports whether a partition has lost a receipt's batch. Compaction and retention aren't losses: they leave
 // the batch's offsets unused. After a loss the partition ends earlier, or another batch has these offsets.
 // A deleted topic gives errNoTopic.
-func (cl *cluster) hasLost(ctx context.Context, at place, r receipt, m *changefeed.Meter) (bool, error) {
+func (cl *cluster) hasLost(ctx context.Context, at place, r sinkReceipt, m *changefeed.Meter) (bool, error) {
 	c := batchReader{cluster: cl, topic: at.topic, partition: at.partition, offset: r.next - 1, bytes: 1, meter: m}
 	c.vet = refuseMissing
 	defer c.close()
@@ -71,7 +71,7 @@ func refuseMissing(r *route) error {
 const receiptNumbers = "%x:%d:%d:%x"
 
 // formatReceipts returns as many of the newest receipts as fit into a checkpoint.
-func formatReceipts(all map[place]receipt) string {
+func formatReceipts(all map[place]sinkReceipt) string {
 	newestFirst := func(a, b place) int { return cmp.Compare(all[b].order, all[a].order) }
 	var text strings.Builder
 	topic := ""
@@ -90,13 +90,13 @@ func formatReceipts(all map[place]receipt) string {
 }
 
 // parseReceipts reads the result of formatReceipts.
-func parseReceipts(text string) (map[place]receipt, error) {
-	all := map[place]receipt{}
+func parseReceipts(text string) (map[place]sinkReceipt, error) {
+	all := map[place]sinkReceipt{}
 	var at place
 	for i, field := range strings.Fields(text) {
 		topic, numbers, _ := strings.Cut(field, "/")
 		at.topic = cmp.Or(topic, at.topic)
-		r := receipt{checked: unchecked, order: int64(-i)}
+		r := sinkReceipt{checked: unchecked, order: int64(-i)}
 		_, err := fmt.Sscanf(numbers, receiptNumbers, &r.topic, &at.partition, &r.next, &r.batch)
 		if err != nil || at.topic == "" {
 			return nil, fmt.Errorf("invalid receipt %.80q", field)

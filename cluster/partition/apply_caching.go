@@ -29,7 +29,7 @@ func (a *applier) Prefetch(p *store.Prefetcher, key []byte) {
 const prefetchKeys = 1024
 
 // prefetchLanes loads the cached rows of the first keys of some lanes into the processor's cache.
-func (a *applier) prefetchLanes(lanes []*lane) {
+func (a *applier) prefetchLanes(lanes []*queuedLane) {
 	var p store.Prefetcher
 	left := prefetchKeys
 	add := func(key []byte) bool {

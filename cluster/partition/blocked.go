@@ -13,7 +13,7 @@ import (
 // wait is a blocking command that found nothing and waits for its keys. Its lane stands still
 // meanwhile.
 type wait struct {
-	lane *lane
+	lane *queuedLane
 	req  *command.Request
 	kind event.Type // type of the keys
 	keys []string

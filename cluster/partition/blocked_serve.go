@@ -12,7 +12,7 @@ const blockedText = "BUSY too many commands wait for keys of this partition; not
 // block makes a request that found nothing wait for its keys. A blocked lane doesn't count as
 // queued and holds no batch. If the lane has earlier requests in flight, the request is run again
 // when those are settled.
-func (ld *leader) block(l *lane, req *command.Request, how command.Block) {
+func (ld *leader) block(l *queuedLane, req *command.Request, how command.Block) {
 	if l.open > 1 {
 		l.postpone(req)
 		l.alone = true
@@ -104,7 +104,7 @@ func (ld *leader) serve(o offer) {
 
 // defersForwarded reports whether a forwarded wait must leave its turn to runLane. That ends a void lane, and closes a
 // batch that has no room for further receipts.
-func (ld *leader) defersForwarded(l *lane) bool {
+func (ld *leader) defersForwarded(l *queuedLane) bool {
 	t, b := l.ticketed.ticket, ld.proposer.open
 	return t != nil && (ld.void(t) || b != nil && b.receipts.full())
 }
@@ -211,7 +211,7 @@ func (ld *leader) deferWait(w *wait) {
 
 // noteRun is called after a request has run. If it was a deferred waiter, noteRun offers its keys
 // to the waiters behind it.
-func (ld *leader) noteRun(l *lane) {
+func (ld *leader) noteRun(l *queuedLane) {
 	w := l.wait
 	if w == nil || !w.deferred || l.next < len(l.reqs) && l.reqs[l.next] == w.req {
 		return
@@ -297,13 +297,13 @@ func (r *Replica) armTimer(t *time.Timer) {
 }
 
 // overdue reports whether a request must be answered even if it finds nothing.
-func (l *lane) overdue(req *command.Request) bool {
+func (l *queuedLane) overdue(req *command.Request) bool {
 	return l.hasBlocked(req) && l.wait.final || l.ends[req] == command.UnblockTimeout
 }
 
 // finishOverdue replaces an error from the last run of a timed-out request by the timeout reply.
 // The type of the keys matters only when the command is first run.
-func (l *lane) finishOverdue(req *command.Request) {
+func (l *queuedLane) finishOverdue(req *command.Request) {
 	if l.hasBlocked(req) && l.wait.final && req.Reply.IsError() {
 		req.Reply.Buf = append(req.Reply.Buf[:0], l.wait.reply...)
 	}

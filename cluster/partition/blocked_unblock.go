@@ -24,7 +24,7 @@ func (r *Replica) Unblock(req *command.Request, how command.UnblockHow) {
 }
 
 // expect records the lane of each request that may block.
-func (rs *replies) expect(l *lane) {
+func (rs *replies) expect(l *queuedLane) {
 	for _, req := range l.reqs {
 		if req.Spec.Flags&command.Blocking != 0 {
 			l.blockers = true
@@ -33,7 +33,7 @@ func (rs *replies) expect(l *lane) {
 	}
 }
 
-func (rs *replies) forgetBlockers(l *lane) {
+func (rs *replies) forgetBlockers(l *queuedLane) {
 	if l.blockers {
 		for _, req := range l.reqs {
 			delete(rs.blockers, req)
@@ -71,12 +71,12 @@ func (ld *leader) unblockNow(w *wait, how command.UnblockHow) {
 }
 
 // unblockLater records the call until the request's turn comes.
-func (ld *leader) unblockLater(l *lane, u unblock) {
+func (ld *leader) unblockLater(l *queuedLane, u unblock) {
 	l.end(u.req, u.how)
 	ld.retry = true
 }
 
-func (l *lane) end(req *command.Request, how command.UnblockHow) {
+func (l *queuedLane) end(req *command.Request, how command.UnblockHow) {
 	if l.ends == nil {
 		l.ends = map[*command.Request]command.UnblockHow{}
 	}
@@ -85,7 +85,7 @@ func (l *lane) end(req *command.Request, how command.UnblockHow) {
 
 // endUnrun ends an unblocked request without running it. It returns false if the request has to be
 // run.
-func (l *lane) endUnrun(req *command.Request) bool {
+func (l *queuedLane) endUnrun(req *command.Request) bool {
 	how := l.ends[req]
 	if how != command.UnblockError && how != command.UnblockGone {
 		return false

@@ -255,13 +255,13 @@ func TestUnblockBeforeItBlocks(t *testing.T) {
 			l, done := newLane(req)
 			var pushed, popDone chan struct{}
 			c.inTurn(func(r *Replica) {
-				var first, second *lane
+				var first, second *queuedLane
 				first, pushed = newLane(listRequest("push a 1"))
 				r.lead.runLane(first)
 				second, popDone = newLane(listRequest("pop a 0"))
 				r.lead.runLane(second)
 				r.proposer.closeBatch()
-				r.lead.evaluateLanes([]*lane{l}) // it waits for its key
+				r.lead.evaluateLanes([]*queuedLane{l}) // it waits for its key
 				if len(r.lead.waiting) != 1 {
 					t.Errorf("%d lanes wait", len(r.lead.waiting))
 				}
@@ -309,7 +309,7 @@ func TestWokenWhileAKeyIsInFlight(t *testing.T) {
 		var busy chan struct{}
 		var push chan struct{}
 		c.inTurn(func(r *Replica) {
-			var l *lane
+			var l *queuedLane
 			l, busy = newLane(request("set", "b", "1"), request("del", "b"))
 			r.lead.runLane(l)
 			r.proposer.closeBatch()
@@ -342,7 +342,7 @@ func TestDroppedBatchWakes(t *testing.T) {
 		m.running.Wait() // the raft loop takes no more proposals
 		must(t, m.replica.do(t.Context(), func() {
 			r := m.replica
-			var lanes [4]*lane
+			var lanes [4]*queuedLane
 			lanes[0], popDone = newLane(pop)
 			lanes[1], waitDone = newLane(wait)
 			lanes[2], servedDone = newLane(served)

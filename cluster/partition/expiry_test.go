@@ -71,7 +71,7 @@ func TestExpiryNotInFlight(t *testing.T) {
 		write := request("set", "a", "again")
 		var done chan struct{}
 		c.inTurn(func(r *Replica) {
-			var l *lane
+			var l *queuedLane
 			l, done = newLane(write)
 			r.lead.runLane(l)
 			r.proposer.closeBatch() // a is in flight

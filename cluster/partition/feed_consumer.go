@@ -51,7 +51,7 @@ type ConsumerChange struct {
 
 // ChangeConsumer makes a change on somebody's behalf. It fails with ErrNotOwner if the consumer isn't theirs.
 func (r *Replica) ChangeConsumer(ctx context.Context, c ConsumerChange) error {
-	err := r.runTask(ctx, &task{spec: writeTask, run: func(l *lane, req *command.Request) {
+	err := r.runTask(ctx, &task{spec: writeTask, run: func(l *queuedLane, req *command.Request) {
 		if err := r.lead.changeConsumer(l, req, c); err != nil {
 			r.lead.refuseTask(l, req, err)
 		}
@@ -71,7 +71,7 @@ type consumerMove struct {
 
 // changeConsumer proposes a move if it gains something. Otherwise its answer waits for the consumer's
 // previous move, if that is still in flight, because the caller may rely on the reported position.
-func (ld *leader) changeConsumer(l *lane, req *command.Request, c ConsumerChange) (err error) {
+func (ld *leader) changeConsumer(l *queuedLane, req *command.Request, c ConsumerChange) (err error) {
 	at, moving := ld.flights.moves[c.ID]
 	if !moving {
 		if at.position, err = ld.applier.consumerAt(c.ID); err != nil {

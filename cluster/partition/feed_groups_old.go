@@ -50,7 +50,7 @@ func (o *oldEvents) visit(from uint64, visit func(event.Position) bool) error {
 }
 
 // load reads the wanted events, and then lets the lane go on.
-func (o *oldEvents) load(ld *leader, l *lane) {
+func (o *oldEvents) load(ld *leader, l *queuedLane) {
 	run, last := eventRun{from: o.wanted}, ld.evaluator.applier.store.State().LastEvent.Index
 	ld.tasks.Go(func() {
 		run.err = visitEvents(ld.log, run.from, last, func(p event.Position) bool {

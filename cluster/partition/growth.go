@@ -74,7 +74,7 @@ func (g Growth) Peers() (all []string) {
 // Only the feed stays readable. The errors are those of Obstacle, ErrNotLeader, ErrUnknownOutcome and ErrClosed.
 func (g Growth) Seal(ctx context.Context, attempt uint64) error {
 	r := g.r
-	err := r.runTask(ctx, &task{spec: switchRole, run: func(l *lane, req *command.Request) {
+	err := r.runTask(ctx, &task{spec: switchRole, run: func(l *queuedLane, req *command.Request) {
 		if err := sealObstacle(r.store); err != nil {
 			r.lead.refuseTask(l, req, err)
 			return

@@ -381,7 +381,7 @@ func (c *cluster) do(args ...string) string {
 
 // writeRows changes rows of the partition's own, and returns when that is applied.
 func (r *Replica) writeRows(ctx context.Context, changes ...event.OwnChange) error {
-	return r.runTask(ctx, &task{spec: writeTask, run: func(l *lane, req *command.Request) {
+	return r.runTask(ctx, &task{spec: writeTask, run: func(l *queuedLane, req *command.Request) {
 		b := r.evaluator.openBatch()
 		for _, change := range changes {
 			b.Put(change)

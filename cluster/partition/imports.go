@@ -143,7 +143,7 @@ func (m Import) put(row event.OwnChange) {
 func (m Import) run(ctx context.Context, spec *command.Spec,
 	evaluate func(store.ImportMark, *command.Request) error) error {
 	r := m.r
-	err := r.runTask(ctx, &task{spec: spec, run: func(l *lane, req *command.Request) {
+	err := r.runTask(ctx, &task{spec: spec, run: func(l *queuedLane, req *command.Request) {
 		mark, err := r.store.ImportMark()
 		if err == nil {
 			err = evaluate(mark, req)

@@ -103,7 +103,7 @@ func (in *ImportBatch) continues(s *importStep) bool {
 // evaluateStep fills the open batch. If loads is set, the next step may follow it into flight.
 func (m Import) evaluateStep(s *importStep, req *command.Request, loads bool) (err error) {
 	eval := m.r.evaluator
-	eval.scripts.begin(&lane{}, req)
+	eval.scripts.begin(&queuedLane{}, req)
 	e := importEvent{eval: eval, b: eval.openBatch(), limits: cmp.Or(m.r.opts.Limits, &command.DefaultLimits)}
 	e.loaded = s.loaded
 	if req.Spec == writeTask {

@@ -23,7 +23,7 @@ func (r *Replica) readIndex(req *command.Request) {
 	if r.leaseTerm() == 0 {
 		ctx, cancel := context.WithTimeout(context.Background(), r.opts.ProposalTimeout)
 		defer cancel()
-		confirm := func(l *lane, req *command.Request) { r.lead.answerRead(l, req) }
+		confirm := func(l *queuedLane, req *command.Request) { r.lead.answerRead(l, req) }
 		if r.runTask(ctx, &task{spec: readTask, run: confirm}) != nil {
 			elsewhere(req, 0)
 			return

@@ -79,7 +79,7 @@ func TestTakenBackTwice(t *testing.T) {
 		req := request("set", "a", "2")
 		must(t, m.replica.do(t.Context(), func() {
 			r := m.replica
-			r.lead.evaluateLanes([]*lane{{reqs: []*command.Request{req}}})
+			r.lead.evaluateLanes([]*queuedLane{{reqs: []*command.Request{req}}})
 			offered := r.proposer.open
 			r.proposer.takeBackOffer()
 			r.proposer.takeBackOffer()

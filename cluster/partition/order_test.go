@@ -46,10 +46,10 @@ func (c *cluster) inTurn(f func(r *Replica)) {
 	})
 }
 
-func newLane(reqs ...*command.Request) (*lane, chan struct{}) {
+func newLane(reqs ...*command.Request) (*queuedLane, chan struct{}) {
 	done := make(chan struct{})
 	// uncounted, because it never is in the mailbox
-	return &lane{reqs: reqs, uncounted: true, done: func() { close(done) }}, done
+	return &queuedLane{reqs: reqs, uncounted: true, done: func() { close(done) }}, done
 }
 
 // A key in flight makes its next writer wait. That writer's other keys make later writers wait,

@@ -48,13 +48,13 @@ func (r *laneReads) release() {
 }
 
 // loading reports whether the lane waits for rows, for a script's cursor, or for old events.
-func (l *lane) loading() bool {
+func (l *queuedLane) loading() bool {
 	return l.reads != nil && l.reads.loading || l.cursors.wanted != nil || l.awaitsEvents
 }
 
 // keepsRank reports whether later writers must wait while a request's rows are loaded. Most requests count as
 // arriving after that: otherwise all writers of one large collection would wait for each other's reads.
-func (l *lane) keepsRank(req *command.Request) bool {
+func (l *queuedLane) keepsRank(req *command.Request) bool {
 	return l.resume != nil || !req.Alone && demands(req)&(command.Blocking|command.Barrier) != 0
 }
 
@@ -68,7 +68,7 @@ type missLoader struct {
 
 // evaluate is evaluator.evaluate for the newest request of a lane. After a miss, nothing has changed, and the lane is
 // loading.
-func (m *missLoader) evaluate(l *lane, req *command.Request, b *batch) (c *command.Context, err error) {
+func (m *missLoader) evaluate(l *queuedLane, req *command.Request, b *batch) (c *command.Context, err error) {
 	s, r := m.applier.store, l.reads
 	if r == nil {
 		r = m.spare
@@ -94,7 +94,7 @@ func (m *missLoader) evaluate(l *lane, req *command.Request, b *batch) (c *comma
 	return c, err
 }
 
-func (m *missLoader) try(r *laneReads, l *lane, req *command.Request, b *batch) (c *command.Context, err error) {
+func (m *missLoader) try(r *laneReads, l *queuedLane, req *command.Request, b *batch) (c *command.Context, err error) {
 	eval, slow := m.evaluator, r.of.SlowDisk()
 	if r.misses == 0 {
 		r.random = eval.random
@@ -146,7 +146,7 @@ func touchKeys(s *store.Store, req *command.Request) error {
 }
 
 // load has the misses of a lane's newest request loaded, with those that a rehearsal finds.
-func (m *missLoader) load(l *lane) {
+func (m *missLoader) load(l *queuedLane) {
 	a, r := m.applier, l.reads
 	var commands []command.Queued
 	at, walked := l.next-1, rehearsedWalk

@@ -33,7 +33,7 @@ func (c receiverCore) Run(ctx context.Context, t *intake.Task) error {
 	if t.Kind != intake.Reads && c.r.group.Space() != multiraft.SpaceEnough {
 		return fmt.Errorf("%w: %s", ErrUnknownOutcome, c.r.spaceText()) // the sender tries again
 	}
-	return c.r.runTask(ctx, &task{spec: specs[t.Kind], free: t.Free, keys: t.Keys, run: func(l *lane, req *command.Request) {
+	return c.r.runTask(ctx, &task{spec: specs[t.Kind], free: t.Free, keys: t.Keys, run: func(l *queuedLane, req *command.Request) {
 		before := 0
 		if b := c.r.proposer.open; b != nil {
 			before = len(b.ev.Mutations)
@@ -47,7 +47,7 @@ func (c receiverCore) Run(ctx context.Context, t *intake.Task) error {
 }
 
 // end ends the evaluation of a task. The open batch had as many mutations before it.
-func (c receiverCore) end(l *lane, req *command.Request, ending intake.Ending, err error, before int) {
+func (c receiverCore) end(l *queuedLane, req *command.Request, ending intake.Ending, err error, before int) {
 	r := c.r
 	if err != nil {
 		if _, refused := err.(*intake.ReplayError); !refused {

@@ -50,8 +50,8 @@ type Replica struct {
 	lead        leader
 	expirer     expirer
 	retainer    retainer
-	arrived     []*lane   // this round's lanes, until they are evaluated
-	armed       time.Time // deadline to which the timer of blocked commands is set
+	arrived     []*queuedLane // this round's lanes, until they are evaluated
+	armed       time.Time     // deadline to which the timer of blocked commands is set
 }
 
 // newReplica makes and connects the objects of a replica, which has no log, store or group yet.

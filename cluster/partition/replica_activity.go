@@ -48,7 +48,7 @@ func valueSize(m *event.Mutation) (n int) {
 
 // countLane counts the writes of a lane that is about to be answered. It leaves out a lane that has
 // waited for keys, whose time says nothing about the partition.
-func (a *activity) countLane(l *lane) {
+func (a *activity) countLane(l *queuedLane) {
 	if l.arrived.IsZero() || l.wait != nil {
 		return
 	}

@@ -114,7 +114,7 @@ func BenchmarkActivity(b *testing.B) {
 				if err == nil {
 					err = r.use(discarding{e})
 				}
-				events, l := benchEvents(op, changes), &lane{}
+				events, l := benchEvents(op, changes), &queuedLane{}
 				for range changes {
 					l.reqs = append(l.reqs, &command.Request{Spec: command.Lookup([]byte("set")), Args: make([][]byte, 3)})
 				}

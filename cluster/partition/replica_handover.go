@@ -17,7 +17,7 @@ var handOver = &command.Spec{Name: "handover", Flags: command.Barrier}
 // multiraft, ErrNotLeader, ErrUnknownOutcome if ctx ends first, and ErrClosed.
 func (r *Replica) HandOver(ctx context.Context, to uint64) error {
 	var outcome func(context.Context) error
-	err := r.runTask(ctx, &task{spec: handOver, run: func(l *lane, req *command.Request) {
+	err := r.runTask(ctx, &task{spec: handOver, run: func(l *queuedLane, req *command.Request) {
 		outcome = r.group.HandOver(to)
 		l.resolve(req, command.Answered)
 	}})

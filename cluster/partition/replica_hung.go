@@ -155,7 +155,7 @@ func (ld *leader) dismiss() {
 }
 
 // refuse sets why addLane refuses lanes. If it does, refuse returns those that are queued.
-func (m *mailbox) refuse(why refusal) (queued []*lane) {
+func (m *mailbox) refuse(why refusal) (queued []*queuedLane) {
 	m.Lock()
 	defer m.Unlock()
 	if m.refusal = why; why != refuseNone {

@@ -170,7 +170,7 @@ func (r *Replica) tick() error {
 
 // abandon answers all waiting requests when the replica closes. The raft loop won't report the
 // outcome of the proposals that it has taken, so their requests end as Unknown.
-func (r *Replica) abandon(lanes []*lane) {
+func (r *Replica) abandon(lanes []*queuedLane) {
 	r.stopServing()
 	r.replies.failLanes(lanes)
 	r.replies.failLanes(r.box.close())

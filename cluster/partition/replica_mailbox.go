@@ -15,7 +15,7 @@ type assignment struct {
 
 // arrivals are the messages that a replica's goroutine hasn't processed yet.
 type arrivals struct {
-	lanes      []*lane
+	lanes      []*queuedLane
 	assigned   []assignment
 	dropped    []*multiraft.Proposal
 	committed  []multiraft.Committed
@@ -57,7 +57,7 @@ func (m *mailbox) poke() { wakeup.Send(m.wake) }
 
 // addLane queues a lane. If it doesn't, problem is the error for the lane's requests, or "" if they
 // should go elsewhere.
-func (m *mailbox) addLane(l *lane) (added bool, problem string) {
+func (m *mailbox) addLane(l *queuedLane) (added bool, problem string) {
 	m.Lock()
 	switch {
 	case m.closed || m.refusal == refuseReplaced:
@@ -78,7 +78,7 @@ func (m *mailbox) addLane(l *lane) (added bool, problem string) {
 }
 
 // close returns the lanes that are still queued, and makes addLane refuse all later ones.
-func (m *mailbox) close() []*lane {
+func (m *mailbox) close() []*queuedLane {
 	m.Lock()
 	defer m.Unlock()
 	m.closed = true

@@ -28,7 +28,7 @@ func needsMore(space multiraft.Space, spec *command.Spec) bool {
 
 // refuseForSpace answers a write that there is no space for. The refusal is answered like a read,
 // so that only the leader gives it.
-func (ld *leader) refuseForSpace(l *lane, req *command.Request) {
+func (ld *leader) refuseForSpace(l *queuedLane, req *command.Request) {
 	req.Reply.Buf = req.Reply.Buf[:0]
 	req.Reply.Error(ld.spaceText())
 	ld.answerRead(l, req)

@@ -18,7 +18,7 @@ type task struct {
 	// keys visits the keys that the task writes, until visit returns false. nil means no keys.
 	keys func(visit func(key []byte) bool)
 	// run evaluates the task. The answer then depends on the open batch, or is given as for a read.
-	run func(l *lane, req *command.Request)
+	run func(l *queuedLane, req *command.Request)
 	// refused is the reason why the task wasn't carried out. It is answered like a read, so that a
 	// deposed leader can't refuse.
 	refused error
@@ -40,8 +40,8 @@ func (r *Replica) runTask(ctx context.Context, e *task) error {
 	e.ctx = ctx
 	done := make(chan struct{})
 	req := &command.Request{Spec: e.spec}
-	l := &lane{reqs: []*command.Request{req}, task: e, uncounted: true, done: func() { close(done) }}
-	r.box.call(func() { r.lead.evaluateLanes([]*lane{l}) })
+	l := &queuedLane{reqs: []*command.Request{req}, task: e, uncounted: true, done: func() { close(done) }}
+	r.box.call(func() { r.lead.evaluateLanes([]*queuedLane{l}) })
 	select {
 	case <-done:
 	case <-r.done:
@@ -103,7 +103,7 @@ func (ld *leader) admitsTask(e *task) bool {
 }
 
 // runTaskNow evaluates an admitted task.
-func (ld *leader) runTaskNow(l *lane, req *command.Request) {
+func (ld *leader) runTaskNow(l *queuedLane, req *command.Request) {
 	if l.task.gone || l.task.ctx.Err() != nil {
 		elsewhere(req, ld.replies.leader)
 		l.resolve(req, command.Elsewhere)
@@ -113,14 +113,14 @@ func (ld *leader) runTaskNow(l *lane, req *command.Request) {
 }
 
 // refuseTask ends a task that changes nothing; why is nil if it succeeded.
-func (ld *leader) refuseTask(l *lane, req *command.Request, why error) {
+func (ld *leader) refuseTask(l *queuedLane, req *command.Request, why error) {
 	l.task.refused = why
 	ld.answerRead(l, req)
 }
 
 // answerWithBatch makes a task's answer depend on the open batch, which holds its changes. It
 // closes the batch if that is full or a barrier.
-func (p *proposer) answerWithBatch(l *lane, req *command.Request, b *batch) {
+func (p *proposer) answerWithBatch(l *queuedLane, req *command.Request, b *batch) {
 	b.answers = append(b.answers, answer{lane: l, req: req})
 	l.last = b
 	if req.Spec.Flags&command.Barrier != 0 {

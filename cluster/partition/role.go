@@ -141,7 +141,7 @@ func (ld *leader) putFirstRole(b *batch) {
 
 // refuseClient refuses a client's write while only the syncer may write. The refusal is answered
 // like a read, so that only the leader gives it.
-func (ld *leader) refuseClient(l *lane, req *command.Request) {
+func (ld *leader) refuseClient(l *queuedLane, req *command.Request) {
 	req.Reply.Rewind(0)
 	req.Published = nil // the client will repeat the script at the primary
 	req.Reply.Error(command.ErrSyncerOnly)

@@ -92,7 +92,7 @@ func TestRoleWaitsForPages(t *testing.T) {
 		last, wrote := newLane(write)
 		second, found, switched := c.newRoleLane()
 		c.inTurn(func(r *Replica) {
-			for _, l := range []*lane{first, second, last} {
+			for _, l := range []*queuedLane{first, second, last} {
 				r.lead.runLane(l)
 			}
 		})
@@ -109,7 +109,7 @@ func TestRoleWaitsForPages(t *testing.T) {
 }
 
 // newRoleLane returns a lane that lets only the syncer write, and the role that it will find.
-func (c *cluster) newRoleLane() (*lane, *store.Role, chan struct{}) {
+func (c *cluster) newRoleLane() (*queuedLane, *store.Role, chan struct{}) {
 	l, done := newLane(&command.Request{Spec: switchRole})
 	found := new(Switched)
 	l.task = c.leader().replica.Switch().task(primacy.Request{Call: primacy.ByHand(true, 0)}, found)

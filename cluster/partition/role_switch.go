@@ -49,7 +49,7 @@ func (s Switch) Serve(ctx context.Context, request primacy.Request) (Switched, e
 
 func (s Switch) task(request primacy.Request, result *Switched) *task {
 	ld := &s.r.lead
-	t := &task{spec: switchRole, run: func(l *lane, req *command.Request) {
+	t := &task{spec: switchRole, run: func(l *queuedLane, req *command.Request) {
 		b, err := s.evaluate(request, result)
 		if b == nil {
 			ld.refuseTask(l, req, err)

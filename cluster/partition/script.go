@@ -47,7 +47,7 @@ var (
 )
 
 // begin prepares the evaluation of a request, which may be a repeated one.
-func (s *scripts) begin(l *lane, req *command.Request) {
+func (s *scripts) begin(l *queuedLane, req *command.Request) {
 	s.req, s.outbox, req.Result = req, outbox{}, command.Result{}
 	s.cursors, s.flushed = &l.cursors, false
 	s.scriptLog = scriptLog{logger: s.eval.opts.Logger, partition: s.eval.name}
@@ -190,7 +190,7 @@ func (o *outbox) publish(req *command.Request, m command.Publication, limit int,
 }
 
 // runAlone reverts what a request has changed. The request runs again when nothing is in flight.
-func (ld *leader) runAlone(l *lane, req *command.Request, b *batch, before int) {
+func (ld *leader) runAlone(l *queuedLane, req *command.Request, b *batch, before int) {
 	ld.evaluator.rollback(b, before)
 	b.whole, b.flushed = false, false
 	req.Alone = true

@@ -51,7 +51,7 @@ func (lc *laneCursors) resolve(table Cursors, c scriptCursor) (command.ScanPosit
 }
 
 // fetchCursor gets the cursor that a lane waits for.
-func (ld *leader) fetchCursor(l *lane) {
+func (ld *leader) fetchCursor(l *queuedLane) {
 	c := *l.cursors.wanted
 	ld.tasks.Go(func() {
 		at := ld.opts.Cursors.Fetch(c.command, []byte(c.key), c.id)

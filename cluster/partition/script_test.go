@@ -298,7 +298,7 @@ func TestWriteAfterASlowScriptHasItsOwnTime(t *testing.T) {
 		lock, done := newLane(request("set", "lock", "1", "ex", "2"))
 		c.inTurn(func(r *Replica) {
 			r.lead.runLane(slow)
-			r.lead.evaluateLanes([]*lane{lock})
+			r.lead.evaluateLanes([]*queuedLane{lock})
 			r.proposer.takeBackOffer()
 		})
 		answered(t, "the lock", done)

@@ -134,7 +134,7 @@ func (r *Replica) setBack(ctx context.Context, keepDeadlines bool, done *TimeRep
 	var change store.SetBack
 	var returns bool
 	ld := &r.lead
-	err := r.runTask(ctx, &task{spec: barrierTask, run: func(l *lane, req *command.Request) {
+	err := r.runTask(ctx, &task{spec: barrierTask, run: func(l *queuedLane, req *command.Request) {
 		b, now := ld.evaluator.openBatch(), r.Now()
 		if aheadOf(time.UnixMilli(b.ev.Wall), now) == 0 {
 			ld.refuseTask(l, req, nil)
@@ -164,7 +164,7 @@ func (r *Replica) setBack(ctx context.Context, keepDeadlines bool, done *TimeRep
 	return err
 }
 
-func (ld *leader) proposeSetBack(l *lane, req *command.Request, b *batch, change store.SetBack) {
+func (ld *leader) proposeSetBack(l *queuedLane, req *command.Request, b *batch, change store.SetBack) {
 	b.ev.Format, b.setBack = event.SetBackFormat, &change
 	b.Put(change.Change())
 	ld.proposer.answerWithBatch(l, req, b)
@@ -217,7 +217,7 @@ func (r *Replica) movePage(ctx context.Context, of store.SetBack, page []store.D
 		}
 	}
 	ld, moved := &r.lead, 0
-	err = r.runTask(ctx, &task{spec: writeTask, keys: keys, run: func(l *lane, req *command.Request) {
+	err = r.runTask(ctx, &task{spec: writeTask, keys: keys, run: func(l *queuedLane, req *command.Request) {
 		if err := r.spaceError(); err != nil || ld.role.SyncerOnly {
 			ld.refuseTask(l, req, err)
 			return
@@ -279,7 +279,7 @@ func (eval *evaluator) moveDeadlines(b *batch, of store.SetBack, page []store.De
 
 // endMoving records that a repair has no more deadlines to move.
 func (r *Replica) endMoving(ctx context.Context, of store.SetBack) error {
-	return r.runTask(ctx, &task{spec: barrierTask, run: func(l *lane, req *command.Request) {
+	return r.runTask(ctx, &task{spec: barrierTask, run: func(l *queuedLane, req *command.Request) {
 		if *r.repair.last.Load() != of {
 			r.lead.refuseTask(l, req, nil)
 			return

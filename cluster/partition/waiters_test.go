@@ -119,7 +119,7 @@ func TestWokenForNothingKeepsItsPlace(t *testing.T) {
 		must(t, m.replica.do(t.Context(), func() { deadline = m.replica.lead.blocked.waits[first].deadline }))
 		var busy, pushed chan struct{}
 		c.inTurn(func(r *Replica) {
-			var l *lane
+			var l *queuedLane
 			l, busy = newLane(request("set", "b", "1"), request("del", "b"))
 			r.lead.runLane(l)
 			r.proposer.closeBatch()
@@ -160,7 +160,7 @@ func TestBlocksBehindItsLane(t *testing.T) {
 		m.running.Wait() // the raft loop takes no more proposals
 		must(t, m.replica.do(t.Context(), func() {
 			r := m.replica
-			r.lead.evaluateLanes([]*lane{l})
+			r.lead.evaluateLanes([]*queuedLane{l})
 			if len(r.lead.blocked.waits) != 0 || len(r.lead.waiting) != 1 {
 				t.Errorf("%d blocked, %d lanes wait", len(r.lead.blocked.waits), len(r.lead.waiting))
 			}

@@ -14,7 +14,7 @@ import (
 
 // answer is a request whose outcome depends on a batch or on a confirmation of the leadership.
 type answer struct {
-	lane *lane
+	lane *queuedLane
 	req  *command.Request
 }
 
@@ -29,7 +29,7 @@ type batch struct {
 	// undo holds, for each mutation, the previous entry of its key in flights.keys.
 	undo    []flightKey
 	barrier bool
-	pageOf  *lane // lane of the command that continues in pages after this batch
+	pageOf  *queuedLane // lane of the command that continues in pages after this batch
 	// whole: the batch holds only one transaction, which covers the whole partition. flushed: that
 	// transaction has removed all keys of the applied state.
 	whole, flushed bool

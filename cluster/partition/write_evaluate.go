@@ -17,7 +17,7 @@ const (
 
 // evaluateLanes runs every request that can run: first in the lanes that had to wait, in order of
 // arrival, then in the new ones.
-func (ld *leader) evaluateLanes(fresh []*lane) {
+func (ld *leader) evaluateLanes(fresh []*queuedLane) {
 	if !ld.servingNow() {
 		ld.replies.failLanes(fresh)
 		return
@@ -53,7 +53,7 @@ func (ld *leader) evaluateLanes(fresh []*lane) {
 }
 
 // runLane evaluates a lane up to the first request that has to wait.
-func (ld *leader) runLane(l *lane) {
+func (ld *leader) runLane(l *queuedLane) {
 	ld.readFence()
 	for !l.failed && !l.blocked && l.next < len(l.reqs) {
 		req := l.reqs[l.next]
@@ -74,7 +74,7 @@ func (ld *leader) runLane(l *lane) {
 }
 
 // admits reports whether a request may be evaluated now.
-func (ld *leader) admits(l *lane, req *command.Request) bool {
+func (ld *leader) admits(l *queuedLane, req *command.Request) bool {
 	// A barrier that waits must not be passed, or it might never find the partition quiet. And a
 	// lane's requests run in order.
 	if ld.waitsForAll || l.waiting || l.loading() || ld.turns.holds(req) {
@@ -129,7 +129,7 @@ func (ld *leader) hasRoom() bool {
 // happens if the lane has seen the open batch, or one of the keys is in it, while another key is in
 // flight in an earlier batch. When the earlier batch is applied, other clients may read it without
 // the open batch, and no order would explain both reads.
-func (ld *leader) mixes(l *lane, req *command.Request) bool {
+func (ld *leader) mixes(l *queuedLane, req *command.Request) bool {
 	if ld.flights.count == 0 {
 		return false
 	}
@@ -161,7 +161,7 @@ func (ld *leader) keyFree(key []byte) bool {
 
 // keepWaiting queues a lane behind those that wait already. It reserves the keys of the lane's next
 // write, so that no later writer passes it.
-func (ld *leader) keepWaiting(l *lane, req *command.Request) {
+func (ld *leader) keepWaiting(l *queuedLane, req *command.Request) {
 	ld.waiting = append(ld.waiting, l)
 	flags := demands(req)
 	if l.loading() && !l.keepsRank(req) || ld.turns.holds(req) {
@@ -187,7 +187,7 @@ func (ld *leader) keepWaiting(l *lane, req *command.Request) {
 
 // answerRead answers a request that changed nothing: at once under a lease, otherwise when a quorum
 // has confirmed that this replica leads.
-func (ld *leader) answerRead(l *lane, req *command.Request) {
+func (ld *leader) answerRead(l *queuedLane, req *command.Request) {
 	// The lease is checked after the evaluation. One that held only before could have ended
 	// meanwhile, and a new leader could have acknowledged a write that the reply lacks.
 	if !ld.settings.Load().ReadQuorum && ld.group.LeaseValid(ld.proposer.term) {

@@ -98,7 +98,7 @@ func (eval *evaluator) closeOld() {
 
 // evaluate runs the command of a request, or all commands of a transaction. After a miss, errForeignCursor, an
 // internalError or an error that wraps command.ErrMemory, the batch is as it was before.
-func (eval *evaluator) evaluate(l *lane, req *command.Request, b *batch) (*command.Context, error) {
+func (eval *evaluator) evaluate(l *queuedLane, req *command.Request, b *batch) (*command.Context, error) {
 	onFeed := req.Spec.Flags&command.OnFeed != 0
 	var moves map[string]consumerMove
 	if onFeed { // its reply has only ids, so only a panic reverts it
@@ -139,7 +139,7 @@ func (eval *evaluator) evaluate(l *lane, req *command.Request, b *batch) (*comma
 	return c, err
 }
 
-func (eval *evaluator) run(l *lane, req *command.Request, b *batch) (err error) {
+func (eval *evaluator) run(l *queuedLane, req *command.Request, b *batch) (err error) {
 	defer panics.Catch(&err)
 	eval.view.dirty, eval.whole.of, eval.whole.err = false, nil, nil
 	eval.lookups, eval.ctx.Hits, eval.ctx.Misses = lookups{}, 0, 0

@@ -6,9 +6,9 @@ import (
 	"github.com/zankv/zankv/cluster/command"
 )
 
-// lane holds the requests that one connection sent to this partition together. They are evaluated
+// queuedLane holds the requests that one connection sent to this partition together. They are evaluated
 // in order, and done is called once, when all have an outcome.
-type lane struct {
+type queuedLane struct {
 	reqs []*command.Request
 	done func()
 	next int    // index of the first request that isn't evaluated
@@ -50,10 +50,10 @@ type lane struct {
 }
 
 // finished reports whether every request has its outcome.
-func (l *lane) finished() bool { return l.open == 0 && l.next == len(l.reqs) }
+func (l *queuedLane) finished() bool { return l.open == 0 && l.next == len(l.reqs) }
 
 // fail ends every request that wasn't evaluated as Elsewhere.
-func (l *lane) fail(leader uint64) {
+func (l *queuedLane) fail(leader uint64) {
 	l.failed = true
 	for ; l.next < len(l.reqs); l.next++ {
 		if req := l.reqs[l.next]; l.hasBlocked(req) {
@@ -66,11 +66,11 @@ func (l *lane) fail(leader uint64) {
 
 // hasBlocked reports whether a request has waited for its keys. When the leadership ends, such a
 // request gets an error instead of the outcome Elsewhere, because its timeout is already running.
-func (l *lane) hasBlocked(req *command.Request) bool { return l.wait != nil && l.wait.req == req }
+func (l *queuedLane) hasBlocked(req *command.Request) bool { return l.wait != nil && l.wait.req == req }
 
 // abandoned reports whether the lane ends before its next request, because the client has left. A request that has
 // begun has to finish. The front end sends the others again if later ones have run in other partitions.
-func (l *lane) abandoned(req *command.Request) bool {
+func (l *queuedLane) abandoned(req *command.Request) bool {
 	return req.Abandoned() && l.resume == nil && l.ahead == nil && !l.hasBlocked(req)
 }
 
@@ -85,21 +85,21 @@ func elsewhere(req *command.Request, leader uint64) {
 }
 
 // postpone makes an evaluated request the next one of its lane again.
-func (l *lane) postpone(req *command.Request) {
+func (l *queuedLane) postpone(req *command.Request) {
 	req.Discard(command.Pending)
 	l.next--
 	l.open--
 }
 
 // refuse answers a request with an error text.
-func (l *lane) refuse(req *command.Request, text string) {
+func (l *queuedLane) refuse(req *command.Request, text string) {
 	req.Result = command.Result{}
 	req.Reply.Error(text)
 	l.resolve(req, command.Answered)
 }
 
 // resolve sets the outcome of an evaluated request, and counts it as answered.
-func (l *lane) resolve(req *command.Request, outcome command.Outcome) {
+func (l *queuedLane) resolve(req *command.Request, outcome command.Outcome) {
 	if req.Outcome = outcome; outcome == command.Answered {
 		req.AdmitPages()
 	}

@@ -26,16 +26,16 @@ type leader struct {
 // tenure is the state of a leader in one term. resign replaces it as a whole, so that nothing of one
 // term is left in the next.
 type tenure struct {
-	waiting     []*lane // in order of arrival
-	spareLanes  []*lane // memory for waiting
+	waiting     []*queuedLane // in order of arrival
+	spareLanes  []*queuedLane // memory for waiting
 	waitedFor   map[string]bool
 	waitsForAll bool
 	retry       bool // waiting lanes may be able to continue
 	turns       scriptTurns
 
 	blocked blocked
-	resumed []*lane // lanes that can continue after a wait
-	offers  []offer // keys to offer to the commands that wait for them
+	resumed []*queuedLane // lanes that can continue after a wait
+	offers  []offer       // keys to offer to the commands that wait for them
 
 	role     store.Role
 	roleless bool     // has no role yet, or must be closed: clients' writes wait until the configured one is applied
@@ -56,7 +56,7 @@ func (ld *leader) resign() {
 	ld.replies.failLanes(was.waiting)
 	for _, w := range was.blocked.waits {
 		ld.again(w)
-		ld.replies.failLanes([]*lane{w.lane})
+		ld.replies.failLanes([]*queuedLane{w.lane})
 	}
 	ld.replies.failLanes(was.resumed)
 }

@@ -16,7 +16,7 @@ import (
 
 // readAhead begins to read the collection that the evaluated request copies. The request becomes
 // the next one of its lane again.
-func (ld *leader) readAhead(l *lane, req *command.Request) {
+func (ld *leader) readAhead(l *queuedLane, req *command.Request) {
 	read := ld.evaluator.ctx.Ahead.Read
 	l.postpone(req)
 	if ld.flights.anyFlying(req) { // in the open batch: the request waits until that is applied

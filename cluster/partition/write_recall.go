@@ -54,7 +54,7 @@ func (r *Replica) Recall(ctx context.Context, q *command.Recall) ([]command.Verd
 	}
 	var last uint64
 	var fence FenceState
-	err := r.runTask(ctx, &task{spec: spec, run: func(l *lane, req *command.Request) {
+	err := r.runTask(ctx, &task{spec: spec, run: func(l *queuedLane, req *command.Request) {
 		var why error
 		switch fence = r.opts.Fence.State(); {
 		case r.proposer.term != term || term < q.Term:

@@ -9,7 +9,7 @@ type replies struct {
 	activity *activity
 	leader   uint64 // the replica to which clients are sent
 
-	blockers map[*command.Request]*lane // unanswered requests that may block
+	blockers map[*command.Request]*queuedLane // unanswered requests that may block
 	// reads whose answers wait for a quorum: not asked yet, and by the number of the request to it
 	unconfirmed []answer
 	confirming  map[uint64][]answer
@@ -19,12 +19,12 @@ type replies struct {
 func newReplies(w *wiring) replies {
 	return replies{
 		box: w.box, activity: &w.activity,
-		blockers: make(map[*command.Request]*lane), confirming: make(map[uint64][]answer),
+		blockers: make(map[*command.Request]*queuedLane), confirming: make(map[uint64][]answer),
 	}
 }
 
 // awaitQuorum holds back the answer to a read, and the rest of its lane, until confirmed is called.
-func (rs *replies) awaitQuorum(l *lane, req *command.Request) {
+func (rs *replies) awaitQuorum(l *queuedLane, req *command.Request) {
 	l.waiting = true
 	rs.unconfirmed = append(rs.unconfirmed, answer{lane: l, req: req})
 }
@@ -101,7 +101,7 @@ func (rs *replies) resolveAnswers(b *batch, outcome command.Outcome) {
 }
 
 // failLanes ends the requests of lanes because this replica doesn't lead.
-func (rs *replies) failLanes(lanes []*lane) {
+func (rs *replies) failLanes(lanes []*queuedLane) {
 	for _, l := range lanes {
 		l.fail(rs.leader)
 		rs.finishLane(l)
@@ -109,7 +109,7 @@ func (rs *replies) failLanes(lanes []*lane) {
 }
 
 // finishLane calls a lane's done function if all its requests have an outcome.
-func (rs *replies) finishLane(l *lane) {
+func (rs *replies) finishLane(l *queuedLane) {
 	if l.finished() && l.done != nil {
 		done := l.done
 		l.done = nil

@@ -23,7 +23,7 @@ type evaluated struct {
 }
 
 // runRequest evaluates one request and decides which event its answer depends on.
-func (ld *leader) runRequest(l *lane, req *command.Request) {
+func (ld *leader) runRequest(l *queuedLane, req *command.Request) {
 	l.open++
 	l.alone = false
 	if l.task != nil {
@@ -51,7 +51,7 @@ func (ld *leader) runRequest(l *lane, req *command.Request) {
 }
 
 // refusesUnrun answers a request that must not be evaluated, and reports whether it is one.
-func (ld *leader) refusesUnrun(l *lane, req *command.Request, flags command.Flags) bool {
+func (ld *leader) refusesUnrun(l *queuedLane, req *command.Request, flags command.Flags) bool {
 	switch {
 	case l.aheadPanicked == req:
 		l.refuse(req, command.InternalError(req.Spec.Name, false))
@@ -70,7 +70,7 @@ func (ld *leader) refusesUnrun(l *lane, req *command.Request, flags command.Flag
 }
 
 // evaluateRequest runs e.req into e.batch, and fills in the rest of e.
-func (ld *leader) evaluateRequest(l *lane, e *evaluated) {
+func (ld *leader) evaluateRequest(l *queuedLane, e *evaluated) {
 	b := e.batch
 	before, own := len(b.ev.Mutations), len(b.ev.Own)
 	ld.evaluator.walks.evaluating = true
@@ -86,7 +86,7 @@ func (ld *leader) evaluateRequest(l *lane, e *evaluated) {
 
 // setsAside deals with a request that failed or has to run again, and reports whether it is one.
 // None of its changes stay in the batch, or the next run would make them twice.
-func (ld *leader) setsAside(l *lane, e *evaluated) bool {
+func (ld *leader) setsAside(l *queuedLane, e *evaluated) bool {
 	switch req, b := e.req, e.batch; {
 	case l.loading():
 		if l.cursors.wanted != nil {
@@ -120,7 +120,7 @@ func (ld *leader) setsAside(l *lane, e *evaluated) bool {
 }
 
 // accept leaves a request's changes in the batch, and answers it with the batch or like a read.
-func (ld *leader) accept(l *lane, e *evaluated) {
+func (ld *leader) accept(l *queuedLane, e *evaluated) {
 	req, b, changed := e.req, e.batch, e.emitted+e.own > 0
 	// The receipt shares the change's entry. A change without one would be run again after a recall.
 	if changed && !l.ticketed.record(e) {
@@ -156,7 +156,7 @@ func (ld *leader) accept(l *lane, e *evaluated) {
 }
 
 // failed answers a request whose evaluation has ended with an error.
-func (ld *leader) failed(l *lane, req *command.Request, b *batch, before int, err error) {
+func (ld *leader) failed(l *queuedLane, req *command.Request, b *batch, before int, err error) {
 	req.Reply.Rewind(0)
 	if _, bug := err.(internalError); bug || errors.Is(err, command.ErrMemory) {
 		l.refuse(req, err.Error())
@@ -168,7 +168,7 @@ func (ld *leader) failed(l *lane, req *command.Request, b *batch, before int, er
 // unreadable handles an engine error during an evaluation: it discards the request's changes, and
 // sends the request to another replica. If there is none, or the error isn't damage, it answers with the
 // error. The replica ends, unless it is the last one and has only failed to read a damaged block.
-func (ld *leader) unreadable(l *lane, req *command.Request, b *batch, before int, err error) {
+func (ld *leader) unreadable(l *queuedLane, req *command.Request, b *batch, before int, err error) {
 	ld.evaluator.rollback(b, before)
 	req.Reply.Buf = req.Reply.Buf[:0]
 	if damaged := errors.Is(err, engine.ErrCorrupt); damaged && ld.NoteDamage(err) {
@@ -185,7 +185,7 @@ const tooLargeText = "ERR the command needs an event larger than max_event_bytes
 
 // tooLarge discards the changes of a request that made the event too large. The request is run
 // again in the next batch, or refused if it had this one to itself.
-func (ld *leader) tooLarge(l *lane, req *command.Request, b *batch, before int) {
+func (ld *leader) tooLarge(l *queuedLane, req *command.Request, b *batch, before int) {
 	ld.evaluator.rollback(b, before)
 	b.whole, b.flushed = false, false
 	if before == 0 {
@@ -199,7 +199,7 @@ func (ld *leader) tooLarge(l *lane, req *command.Request, b *batch, before int) 
 
 // runAgain continues a command that works in pages when its current page is applied. A barrier is one
 // until it is done.
-func (ld *leader) runAgain(l *lane, req *command.Request, more []byte) {
+func (ld *leader) runAgain(l *queuedLane, req *command.Request, more []byte) {
 	l.resume = append([]byte(nil), more...)
 	req.Reply.Buf = req.Reply.Buf[:0]
 	l.next--

@@ -70,7 +70,7 @@ func (r *Replica) admit(reqs []*command.Request, done func()) {
 
 // submit hands a lane to the replica's goroutine.
 func (r *Replica) submit(reqs []*command.Request, done func()) {
-	l := &lane{reqs: reqs, done: done, arrived: time.Now(), reads: r.fetchLane(reqs)}
+	l := &queuedLane{reqs: reqs, done: done, arrived: time.Now(), reads: r.fetchLane(reqs)}
 	if len(reqs) > 0 {
 		l.ticketed.ticket = reqs[0].Ticket
 	}

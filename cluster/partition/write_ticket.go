@@ -123,7 +123,7 @@ func (t *ticketed) log(req *command.Request, b *batch) {
 }
 
 // sendsBack reports whether a forwarded lane has to end Elsewhere from req on, before req is evaluated.
-func (ld *leader) sendsBack(l *lane, req *command.Request) bool {
+func (ld *leader) sendsBack(l *queuedLane, req *command.Request) bool {
 	t := &l.ticketed
 	if t.ticket == nil {
 		return false

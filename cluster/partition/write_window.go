@@ -59,7 +59,7 @@ func isLarge(req *command.Request) bool { return size(req) >= largeWrite }
 
 // refusesBusy refuses a lane's next request if it is a large write that has waited for room for
 // too long.
-func (ld *leader) refusesBusy(l *lane, req *command.Request) bool {
+func (ld *leader) refusesBusy(l *queuedLane, req *command.Request) bool {
 	if l.task != nil || demands(req)&command.Write == 0 || l.hasBlocked(req) || !ld.flights.full(true) || !isLarge(req) {
 		return false
 	}

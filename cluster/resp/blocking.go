@@ -237,8 +237,8 @@ func (l *lane) unblock(how command.UnblockHow) {
 	switch {
 	case l.local:
 		l.exec.Unblock(&l.calls[0].Request, how)
-	case l.flight != nil:
-		l.flight.unblock(how)
+	case l.forwarded != nil:
+		l.forwarded.unblock(how)
 	}
 }
 

@@ -87,18 +87,18 @@ type nodeStream struct {
 
 	mu struct {
 		sync.Mutex
-		queue   []*flight // flights that wait to be sent
-		bytes   int       // size of the queue
-		cancels []*forwardpb.Cancel
-		flights map[uint64]*flight
-		points  leaderPoints
-		due     deadlines
+		queue      []*forwardedLane // lanes that wait to be sent
+		bytes      int              // size of the queue
+		cancels    []*forwardpb.Cancel
+		unanswered map[uint64]*forwardedLane
+		points     leaderPoints
+		due        deadlines
 	}
 }
 
 func newForwarder(s *Server) *forwarder {
 	f := &forwarder{srv: s, sender: rand.Uint64()}
-	f.recaller.f, f.recaller.mu.waiting = f, make(map[recallKey][]*flight)
+	f.recaller.f, f.recaller.mu.waiting = f, make(map[recallKey][]*forwardedLane)
 	f.ctx, f.end = context.WithCancel(context.Background())
 	f.mu.peers, f.mu.askers = make(map[streamKey]*nodeStream), make(map[uint64]*asker)
 	return f
@@ -108,11 +108,11 @@ func newForwarder(s *Server) *forwarder {
 // another goroutine. The outcome is Elsewhere for requests that took no effect, and Unknown for
 // writes that the leader's log can't decide.
 func (f *forwarder) send(to Node, l *lane, done func()) {
-	fl := newFlight(f.srv, l, done)
+	fl := newForwardedLane(f.srv, l, done)
 	p, err := f.streamTo(to, fl.size >= largeLane)
 	if err == nil {
 		if l.calls[0].blocks() {
-			l.flight = fl
+			l.forwarded = fl
 		}
 		err = p.enqueue(fl)
 	}
@@ -145,7 +145,7 @@ func (f *forwarder) streamTo(to Node, large bool) (*nodeStream, error) {
 		return nil, err
 	}
 	p := &nodeStream{f: f, node: to, addr: addr, conn: conn, kick: make(chan struct{}, 1)}
-	p.mu.flights, p.mu.points = make(map[uint64]*flight), make(leaderPoints)
+	p.mu.unanswered, p.mu.points = make(map[uint64]*forwardedLane), make(leaderPoints)
 	f.mu.peers[key] = p
 	f.group.Go(p.run)
 	return p, nil
@@ -164,7 +164,7 @@ func (f *forwarder) dialOptions() []grpc.DialOption {
 	}, f.srv.opt.DialOptions...)
 }
 
-func (p *nodeStream) enqueue(fl *flight) error {
+func (p *nodeStream) enqueue(fl *forwardedLane) error {
 	fl.carrier = p
 	l := fl.lane
 	ticketed := l.writes() && !p.ticketless.Load()
@@ -181,7 +181,7 @@ func (p *nodeStream) enqueue(fl *flight) error {
 	if ticketed {
 		addTicket(fl.wire, p.mu.points.newest(l, here))
 	}
-	p.mu.flights[fl.wire.Id] = fl
+	p.mu.unanswered[fl.wire.Id] = fl
 	p.mu.queue = append(p.mu.queue, fl)
 	p.mu.bytes += fl.size
 	// Count it before it is sent, so that a client that has its reply finds it counted.
@@ -193,7 +193,7 @@ func (p *nodeStream) enqueue(fl *flight) error {
 	return nil
 }
 
-// run opens a stream whenever there is something to send, and fails all flights when the stream
+// run opens a stream whenever there is something to send, and fails all lanes when the stream
 // breaks.
 func (p *nodeStream) run() {
 	defer p.conn.Close()
@@ -258,7 +258,7 @@ func (p *nodeStream) stream() error {
 	}
 }
 
-// nextFrame removes queued flights and returns them as one frame. It marks them as sent before they
+// nextFrame removes queued lanes and returns them as one frame. It marks them as sent before they
 // are, because from then on the other node may have run them.
 func (p *nodeStream) nextFrame() *forwardpb.Request {
 	p.mu.Lock()
@@ -273,7 +273,7 @@ func (p *nodeStream) nextFrame() *forwardpb.Request {
 	now := p.f.srv.now()
 	sent := p.mu.due.forFrame(size, p.f.srv.uptime(now))
 	for _, fl := range p.mu.queue[:n] {
-		if p.mu.flights[fl.wire.Id] == fl { // otherwise it has expired
+		if p.mu.unanswered[fl.wire.Id] == fl { // otherwise it has expired
 			fl.sent = true
 			p.mu.due.stamp(fl, now, sent)
 			frame.Lanes = append(frame.Lanes, fl.wire)
@@ -289,7 +289,7 @@ func (p *nodeStream) nextFrame() *forwardpb.Request {
 	return frame
 }
 
-// receive ends flights as their answers arrive.
+// receive ends lanes as their answers arrive.
 func (p *nodeStream) receive(stream grpc.BidiStreamingClient[forwardpb.Request, forwardpb.Response]) error {
 	for {
 		resp, err := stream.Recv()
@@ -301,7 +301,7 @@ func (p *nodeStream) receive(stream grpc.BidiStreamingClient[forwardpb.Request, 
 		now := p.f.srv.now()
 		p.noteUptime(resp, now)
 		for _, a := range resp.Answers {
-			if fl := p.removeFlight(a, now); fl != nil {
+			if fl := p.removeLane(a, now); fl != nil {
 				fl.answer(p.f.srv, a)
 			}
 		}
@@ -314,29 +314,29 @@ func (p *nodeStream) noteUptime(resp *forwardpb.Response, now time.Time) {
 	p.mu.due.note(resp.Uptime, p.f.srv.uptime(now))
 }
 
-// removeFlight removes and returns the flight that an answer is for, or nil if that has ended.
-func (p *nodeStream) removeFlight(a *forwardpb.Answer, now time.Time) *flight {
+// removeLane removes and returns the lane that an answer is for, or nil if that has ended.
+func (p *nodeStream) removeLane(a *forwardpb.Answer, now time.Time) *forwardedLane {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	fl := p.mu.flights[a.Id]
+	fl := p.mu.unanswered[a.Id]
 	if fl != nil {
-		// Whoever removes a flight ends it. So an answer and a timeout can't both give it an
+		// Whoever removes a lane ends it. So an answer and a timeout can't both give it an
 		// outcome.
-		delete(p.mu.flights, a.Id)
+		delete(p.mu.unanswered, a.Id)
 		p.mu.points.note(fl.lane, a, now)
 	}
 	return fl
 }
 
-// fail ends all flights after the stream has ended. unrun says that the other node ran none of them.
+// fail ends all lanes after the stream has ended. unrun says that the other node ran none of them.
 func (p *nodeStream) fail(unrun bool) {
 	p.ticketless.Store(false) // the node may come back upgraded
 	p.mu.Lock()
-	flights := p.mu.flights
-	p.mu.flights = make(map[uint64]*flight)
+	lost := p.mu.unanswered
+	p.mu.unanswered = make(map[uint64]*forwardedLane)
 	p.mu.queue, p.mu.bytes, p.mu.cancels, p.mu.due = nil, 0, nil, deadlines{}
 	p.mu.Unlock()
-	for _, fl := range flights {
+	for _, fl := range lost {
 		// A write that was sent may have run. Without that proof it goes to a recall, not to another
 		// node.
 		fl.sent = fl.sent && !unrun
@@ -344,7 +344,7 @@ func (p *nodeStream) fail(unrun bool) {
 	}
 }
 
-// expire ends flights whose answer is overdue. An answer that comes later is ignored.
+// expire ends lanes whose answer is overdue. An answer that comes later is ignored.
 func (f *forwarder) expire(now time.Time) {
 	f.mu.Lock()
 	peers, askers := slices.Collect(maps.Values(f.mu.peers)), slices.Collect(maps.Values(f.mu.askers))
@@ -360,15 +360,15 @@ func (f *forwarder) expire(now time.Time) {
 	}
 }
 
-// overdue removes and returns the flights whose answer is overdue at now, and those that were
-// queued before waiting and still aren't sent. If another node leads a flight's partition, it also
-// returns the flight, unless that may have changed something: then it allows formerLeader for the
+// overdue removes and returns the lanes whose answer is overdue at now, and those that were
+// queued before waiting and still aren't sent. If another node leads a lane's partition, it also
+// returns the lane, unless that may have changed something: then it allows formerLeader for the
 // answer.
-func (p *nodeStream) overdue(now, waiting time.Time) (late []*flight) {
+func (p *nodeStream) overdue(now, waiting time.Time) (late []*forwardedLane) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.points.forgetOld(now)
-	for id, fl := range p.mu.flights {
+	for id, fl := range p.mu.unanswered {
 		if !fl.outrun && p.replaced(fl.lane.ns, fl.lane.partition) {
 			fl.outrun = true
 			if limit := now.Add(p.patienceAsFormer()); fl.until.IsZero() || fl.until.After(limit) {
@@ -377,7 +377,7 @@ func (p *nodeStream) overdue(now, waiting time.Time) (late []*flight) {
 		}
 		due := !fl.until.IsZero() && fl.until.Before(now)
 		if due || !fl.sent && fl.since.Before(waiting) || fl.outrun && fl.harmless() {
-			delete(p.mu.flights, id)
+			delete(p.mu.unanswered, id)
 			late = append(late, fl)
 		}
 	}

@@ -42,9 +42,9 @@ func (d *deadlines) forFrame(size int, now time.Duration) time.Duration {
 	return end
 }
 
-// stamp gives a flight its deadline. sent is the result of forFrame. The client is checked after now was read, so a
+// stamp gives a lane its deadline. sent is the result of forFrame. The client is checked after now was read, so a
 // standstill at any moment makes the lane late.
-func (d *deadlines) stamp(fl *flight, now time.Time, sent time.Duration) {
+func (d *deadlines) stamp(fl *forwardedLane, now time.Time, sent time.Duration) {
 	l := fl.lane
 	if d.read == 0 || l.client == nil || !l.writes() {
 		return

@@ -14,10 +14,10 @@ func (f *forwarder) cancelLeft() {
 	f.mu.Lock()
 	peers := slices.Collect(maps.Values(f.mu.peers))
 	f.mu.Unlock()
-	var left []*flight
+	var left []*forwardedLane
 	for _, p := range peers {
 		p.mu.Lock()
-		for _, fl := range p.mu.flights {
+		for _, fl := range p.mu.unanswered {
 			if fl.lane.calls[0].Abandoned() && !fl.told {
 				left = append(left, fl)
 			}

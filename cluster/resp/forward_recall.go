@@ -26,15 +26,15 @@ const (
 	noReplyText = "UNKNOWN the write took effect, but its reply was lost with the leader's answer; don't repeat it"
 )
 
-// recaller decides the flights whose writes are in doubt. It asks the partition's leader, which ends the lanes and
+// recaller decides the lanes whose writes are in doubt. It asks the partition's leader, which ends the lanes and
 // looks for their receipts in its log. One question is on its way for each partition and term, so the log is read once
 // for many lanes.
 type recaller struct {
 	f  *forwarder
 	mu struct {
 		sync.Mutex
-		// waiting has the flights for the next question. An entry exists as long as its goroutine runs.
-		waiting map[recallKey][]*flight
+		// waiting has the lanes for the next question. An entry exists as long as its goroutine runs.
+		waiting map[recallKey][]*forwardedLane
 	}
 }
 
@@ -43,8 +43,8 @@ type recallKey struct {
 	term, history uint64
 }
 
-// add takes a flight with a ticket, and ends it within ForwardTimeout.
-func (r *recaller) add(fl *flight) {
+// add takes a lane with a ticket, and ends it within ForwardTimeout.
+func (r *recaller) add(fl *forwardedLane) {
 	key := recallKey{laneKey{fl.lane.ns, fl.lane.partition}, fl.wire.Term, fl.wire.History}
 	fl.until = r.f.srv.now().Add(r.f.srv.opt.ForwardTimeout)
 	r.mu.Lock()
@@ -56,8 +56,8 @@ func (r *recaller) add(fl *flight) {
 	}
 }
 
-// take appends the waiting flights to those in hand. If there are none at all, the caller's goroutine has to end.
-func (r *recaller) take(key recallKey, inHand []*flight) []*flight {
+// take appends the waiting lanes to those in hand. If there are none at all, the caller's goroutine has to end.
+func (r *recaller) take(key recallKey, inHand []*forwardedLane) []*forwardedLane {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	inHand = append(inHand, r.mu.waiting[key]...)
@@ -67,32 +67,32 @@ func (r *recaller) take(key recallKey, inHand []*flight) []*flight {
 	return inHand
 }
 
-// run asks until each flight is decided or overdue, or waiting for a leader is in vain.
+// run asks until each lane is decided or overdue, or waiting for a leader is in vain.
 func (r *recaller) run(key recallKey) {
 	s := r.f.srv
 	again := retries{srv: s, backoff: leaderBackoff}
-	for flights := r.take(key, nil); len(flights) > 0; flights = r.take(key, flights) {
+	for undecided := r.take(key, nil); len(undecided) > 0; undecided = r.take(key, undecided) {
 		again.elected = s.news.after(partitionName{key.ns.Name, key.partition})
 		if !again.last {
-			again.deadline = flights[len(flights)-1].until
+			again.deadline = undecided[len(undecided)-1].until
 		}
-		verdicts, err := r.ask(key, flights, again.elected)
+		verdicts, err := r.ask(key, undecided, again.elected)
 		switch {
 		case err == nil:
-			flights = decideAll(s, flights, verdicts)
+			undecided = decideAll(s, undecided, verdicts)
 		case status.Code(err) == codes.Unimplemented:
-			flights = abandonUntil(s, flights, flights[len(flights)-1].until, oldJudgeText)
-		case again.next(flights[0].lane, false):
-			flights = abandonUntil(s, flights, s.now(), noJudgeText)
+			undecided = abandonUntil(s, undecided, undecided[len(undecided)-1].until, oldJudgeText)
+		case again.next(undecided[0].lane, false):
+			undecided = abandonUntil(s, undecided, s.now(), noJudgeText)
 		default:
-			flights = abandonUntil(s, flights, flights[len(flights)-1].until, noJudgeText)
+			undecided = abandonUntil(s, undecided, undecided[len(undecided)-1].until, noJudgeText)
 		}
 	}
 }
 
-// abandonUntil ends the flights as undecided that are overdue at a time, and returns the others.
-func abandonUntil(s *Server, flights []*flight, at time.Time, why string) []*flight {
-	return slices.DeleteFunc(flights, func(fl *flight) bool {
+// abandonUntil ends the lanes as undecided that are overdue at a time, and returns the others.
+func abandonUntil(s *Server, undecided []*forwardedLane, at time.Time, why string) []*forwardedLane {
+	return slices.DeleteFunc(undecided, func(fl *forwardedLane) bool {
 		overdue := !fl.until.After(at)
 		if overdue {
 			fl.abandon(s, why)
@@ -101,9 +101,9 @@ func abandonUntil(s *Server, flights []*flight, at time.Time, why string) []*fli
 	})
 }
 
-// decideAll ends the flights by their verdicts, and returns those that have to be asked for again.
-func decideAll(s *Server, flights []*flight, verdicts []*forwardpb.Verdict) (left []*flight) {
-	for i, fl := range flights {
+// decideAll ends the lanes by their verdicts, and returns those that have to be asked for again.
+func decideAll(s *Server, undecided []*forwardedLane, verdicts []*forwardpb.Verdict) (left []*forwardedLane) {
+	for i, fl := range undecided {
 		switch v := verdicts[i]; command.VerdictKind(v.Kind) {
 		case command.Decided:
 			fl.decide(s, v)
@@ -123,11 +123,12 @@ var (
 	errNotHere  = status.Error(codes.Unavailable, "this node has no replica of the partition")
 )
 
-// ask asks the leader, which may be this node, and returns a verdict for each flight. It gives up when elected is
+// ask asks the leader, which may be this node, and returns a verdict for each lane. It gives up when elected is
 // closed.
-func (r *recaller) ask(key recallKey, flights []*flight, elected <-chan struct{}) ([]*forwardpb.Verdict, error) {
+func (r *recaller) ask(key recallKey, undecided []*forwardedLane, elected <-chan struct{},
+) ([]*forwardpb.Verdict, error) {
 	s := r.f.srv
-	ctx, cancel := context.WithDeadline(r.f.ctx, flights[0].until)
+	ctx, cancel := context.WithDeadline(r.f.ctx, undecided[0].until)
 	defer cancel()
 	// The node that is asked may hang, and a closing server waits for this round.
 	defer context.AfterFunc(s.serving, func() { time.AfterFunc(lastCommand, cancel) })()
@@ -148,12 +149,12 @@ func (r *recaller) ask(key recallKey, flights []*flight, elected <-chan struct{}
 		Namespace: key.ns.Name, Partition: uint32(key.partition), Partitions: uint32(key.ns.Partitions),
 		Sender: r.f.sender, Term: key.term, History: key.history,
 	}
-	for _, fl := range flights {
+	for _, fl := range undecided {
 		req.Lanes = append(req.Lanes, &forwardpb.Recalled{Id: fl.wire.Id, After: fl.wire.After})
 	}
 	answer, err := r.recallAt(ctx, leader, key.ns.Password, req)
-	if err == nil && len(answer.Verdicts) != len(flights) {
-		err = status.Errorf(codes.Internal, "got %d verdicts, want %d", len(answer.Verdicts), len(flights))
+	if err == nil && len(answer.Verdicts) != len(undecided) {
+		err = status.Errorf(codes.Internal, "got %d verdicts, want %d", len(answer.Verdicts), len(undecided))
 	}
 	if err != nil {
 		s.opt.Logger.Debug("recalling forwarded writes failed", "node", leader.ID, "error", err)

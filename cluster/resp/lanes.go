@@ -16,7 +16,7 @@ type lane struct {
 	local     bool               // the last attempt went to this node's replica, exec
 	exec      Executor           // this node's replica, if it was to answer the last attempt
 	replica   Executor           // this node's replica, if the last attempt was forwarded past it
-	flight    *flight            // the last attempt, if it is a forwarded command that blocks
+	forwarded *forwardedLane     // the last attempt, if it is a forwarded command that blocks
 	jammed    bool               // the last attempt failed because too much was to be sent to the leader's node
 	settled   bool
 	point     command.ReadPoint // the leader's confirmation that exec may answer, or zero
@@ -187,7 +187,7 @@ func (ls *lanes) runBlocking(w *wait) {
 	ls.wait = w
 	ls.run()
 	ls.wait = nil
-	ls.all[0].exec, ls.all[0].flight = nil, nil
+	ls.all[0].exec, ls.all[0].forwarded = nil, nil
 }
 
 // forwards reports whether a lane may be sent to another node.

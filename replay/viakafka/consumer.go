@@ -186,9 +186,9 @@ func (c *Consumer) checkHistory(ctx context.Context, tail *header) error {
 	top, err := c.target.Recent(ctx, tail.namespace)
 	if err == nil && len(top.Partitions) > 0 {
 		source := store.Partitioning{Hash: tail.hash, Partitions: tail.partitions}
-		lanes := source.Sharing(tail.partition,
+		targets := source.Sharing(tail.partition,
 			store.Partitioning{Hash: top.Hash, Partitions: uint32(len(top.Partitions))})
-		places, _ = placesOf(ctx, c.target, tail.namespace, lanes.At(0))
+		places, _ = placesOf(ctx, c.target, tail.namespace, targets.At(0))
 	}
 	// The writer reports a target that doesn't answer.
 	place := senderPlace(places, tail.cluster, tail.namespace, tail.partition)

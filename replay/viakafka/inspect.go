@@ -179,16 +179,16 @@ func (n *Namespace) lacks(source string, partition uint32, cut store.Partitionin
 	places []*replaypb.PlacesResponse) string {
 	end := &n.Ends[partition]
 	whole := store.MutationPosition{Position: end.LastEvent, Done: store.AllDone}
-	lanes := store.Partitioning{Hash: n.Hash, Partitions: n.Partitions}.Sharing(partition, cut)
-	for i := range lanes.Count {
-		place := senderPlace(places[lanes.At(i)], source, n.Name, partition)
+	targets := store.Partitioning{Hash: n.Hash, Partitions: n.Partitions}.Sharing(partition, cut)
+	for i := range targets.Count {
+		place := senderPlace(places[targets.At(i)], source, n.Name, partition)
 		reached := place.GetReached()
 		at := store.MutationPosition{
 			Position: event.Position{Term: reached.GetPosition().GetTerm(), Index: reached.GetPosition().GetIndex()},
 			Done:     reached.GetDone(),
 		}
-		switch target := fmt.Sprintf("partition %d of the target", lanes.At(i)); {
-		case n.growthFrom(senderCount(places[lanes.At(i)], source, n.Name)) != nil:
+		switch target := fmt.Sprintf("partition %d of the target", targets.At(i)); {
+		case n.growthFrom(senderCount(places[targets.At(i)], source, n.Name)) != nil:
 			return target + " hasn't come as far as the source's growth"
 		case at.Position.IsZero() || place.GetBase().GetIndex() != 0:
 			return target + " has no complete full sync"

@@ -1,7 +1,7 @@
 // Package imports fills a namespace from a running Redis, whose replica it plays, and moves the writers over.
 // DESIGN.md has the reasons.
 //
-//	master ─PSYNC─▶ spool ─▶ sweep or router ─▶ pipeline ─▶ a lane for each partition ─ApplyMany─▶ leader
+//	master ─PSYNC─▶ spool ─▶ sweep or router ─▶ pipeline ─▶ a sender for each partition ─ApplyMany─▶ leader
 //
 // Invariants:
 //

@@ -14,18 +14,18 @@ import (
 const (
 	// windowBytes bounds the memory of all commands that wait for their partitions.
 	windowBytes = 16 << 20
-	// waveBytes is the size at which commands are handed to the lanes, if the source has more at hand.
+	// waveBytes is the size at which commands are handed to the senders, if the source has more at hand.
 	waveBytes = 256 << 10
 	// unitOverhead is the memory of a unit beyond its commands.
 	unitOverhead = 96
 )
 
-// wave is the commands that were handed to the lanes together.
+// wave is the commands that were handed to the senders together.
 type wave struct {
 	after   progress // when it and all earlier waves are applied
 	arrived time.Time
 	bytes   int64
-	parts   sync.WaitGroup // ended by a lane also if the pipeline fails
+	parts   sync.WaitGroup // ended by a sender also if the pipeline fails
 }
 
 // pipeline takes one copy of a shard, and its stream, to the partitions. One goroutine adds to it.
@@ -40,11 +40,11 @@ type pipeline struct {
 	id     func() string // returns the current replication id
 	waves  chan *wave
 
-	lanes   map[partitionID]*lane
+	senders map[partitionID]*sender
 	opened  [database.Count]bool
-	touched []*lane // have a part of the next wave
+	touched []*sender // have a part of the next wave
 	next    *wave
-	// transaction counts the calls of begin. A lane adds to its last unit if that has the same number.
+	// transaction counts the calls of begin. A sender adds to its last unit if that has the same number.
 	transaction int
 }
 
@@ -55,12 +55,12 @@ type watcher interface {
 	applied(progress)
 }
 
-// run lets feed add commands, until it or a lane fails, or ctx ends. If feed returns nil, run returns when all
+// run lets feed add commands, until it or a sender fails, or ctx ends. If feed returns nil, run returns when all
 // that it has flushed is applied.
 func (p *pipeline) run(ctx context.Context, w watcher, feed func() error) error {
 	p.ctx, p.fail = context.WithCancelCause(ctx)
 	defer p.fail(nil)
-	p.waves, p.lanes, p.next = make(chan *wave, 1024), map[partitionID]*lane{}, &wave{}
+	p.waves, p.senders, p.next = make(chan *wave, 1024), map[partitionID]*sender{}, &wave{}
 	p.group.Go(func() {
 		for next := range p.waves {
 			w.waiting(next.arrived)
@@ -98,18 +98,18 @@ func (p *pipeline) addEncoded(to partitionID, at place, command []byte) (*unit, 
 		}
 		p.opened[to.database] = true
 	}
-	l := p.lanes[to]
-	if l == nil {
-		l = &lane{pipeline: p, to: to}
-		p.lanes[to] = l
+	s := p.senders[to]
+	if s == nil {
+		s = &sender{pipeline: p, to: to}
+		p.senders[to] = s
 	}
-	if len(l.collected) == 0 {
-		p.touched = append(p.touched, l)
+	if len(s.collected) == 0 {
+		p.touched = append(p.touched, s)
 	}
-	if len(l.collected) == 0 || l.transaction != p.transaction {
-		l.collected, l.transaction = append(l.collected, unit{}), p.transaction
+	if len(s.collected) == 0 || s.transaction != p.transaction {
+		s.collected, s.transaction = append(s.collected, unit{}), p.transaction
 	}
-	u := &l.collected[len(l.collected)-1]
+	u := &s.collected[len(s.collected)-1]
 	u.add(at, command)
 	if p.next.bytes == 0 {
 		p.next.arrived = time.UnixMilli(at.time)
@@ -135,7 +135,7 @@ func (p *pipeline) addToAll(databases []int, at place, slots source.Slots, args 
 // full reports whether flush is due.
 func (p *pipeline) full() bool { return p.next.bytes >= waveBytes }
 
-// flush hands the added commands to the lanes. Call it between two transactions. It waits while too much is
+// flush hands the added commands to the senders. Call it between two transactions. It waits while too much is
 // under way.
 func (p *pipeline) flush(after progress) error {
 	w := p.next
@@ -144,8 +144,8 @@ func (p *pipeline) flush(after progress) error {
 		return err
 	}
 	w.parts.Add(len(p.touched))
-	for _, l := range p.touched {
-		l.enqueue(w)
+	for _, s := range p.touched {
+		s.enqueue(w)
 	}
 	p.touched, p.next = p.touched[:0], &wave{}
 	p.waves <- w

@@ -36,7 +36,7 @@ func (r *reporter) run(ctx context.Context) error {
 		stored, err := r.store(soon, false)
 		late := soon.Err() != nil
 		if cancel(); late {
-			continue // the lanes tell of the partition's trouble
+			continue // the senders tell of the partition's trouble
 		}
 		for i := 0; err == nil && i < len(stored); i++ {
 			s, at := r.shards[i], stored[i].progress

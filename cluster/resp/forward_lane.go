@@ -8,9 +8,9 @@ import (
 	"github.com/zankv/zankv/cluster/resp/forwardpb"
 )
 
-// flight is a forwarded lane that isn't answered. The goroutine that removes it from flights, under
+// forwardedLane is a lane that another node hasn't answered. Whoever removes it from unanswered, under
 // the peer's lock, must end it.
-type flight struct {
+type forwardedLane struct {
 	lane  *lane
 	done  func()
 	wire  *forwardpb.Lane
@@ -25,8 +25,8 @@ type flight struct {
 	carrier *nodeStream
 }
 
-func newFlight(s *Server, l *lane, done func()) *flight {
-	fl := &flight{lane: l, done: done, wire: encodeLane(l), since: s.now()}
+func newForwardedLane(s *Server, l *lane, done func()) *forwardedLane {
+	fl := &forwardedLane{lane: l, done: done, wire: encodeLane(l), since: s.now()}
 	fl.wire.User = s.laneUsers.encodeCaller(l)
 	fl.size = len(fl.wire.Commands) + len(fl.wire.User) + laneOverhead
 	for _, t := range fl.wire.Transactions {
@@ -45,15 +45,15 @@ func newFlight(s *Server, l *lane, done func()) *flight {
 	return fl
 }
 
-// unblock asks the other node to end a flight's wait. The flight still ends with its answer, or
+// unblock asks the other node to end a lane's wait. The lane still ends with its answer, or
 // when that is overdue.
-func (fl *flight) unblock(how command.UnblockHow) {
+func (fl *forwardedLane) unblock(how command.UnblockHow) {
 	p := fl.carrier
 	if p == nil { // it was never queued, and has ended
 		return
 	}
 	p.mu.Lock()
-	if p.mu.flights[fl.wire.Id] == fl {
+	if p.mu.unanswered[fl.wire.Id] == fl {
 		if fl.lane.calls[0].blocks() && (fl.until.IsZero() || !fl.told) { // any other command may have begun
 			fl.until = p.f.srv.now().Add(p.f.srv.opt.ForwardTimeout)
 		}
@@ -64,11 +64,11 @@ func (fl *flight) unblock(how command.UnblockHow) {
 	p.poke()
 }
 
-// harmless reports whether the flight can't have changed anything.
-func (fl *flight) harmless() bool { return !fl.sent || isProbe(fl.wire) || !fl.lane.writes() }
+// harmless reports whether the lane can't have changed anything.
+func (fl *forwardedLane) harmless() bool { return !fl.sent || isProbe(fl.wire) || !fl.lane.writes() }
 
-// lose ends a flight whose answer will not come.
-func (fl *flight) lose(s *Server) {
+// lose ends a lane whose answer will not come.
+func (fl *forwardedLane) lose(s *Server) {
 	outcome := command.Unknown
 	if fl.harmless() {
 		outcome = command.Elsewhere
@@ -82,8 +82,8 @@ func (fl *flight) lose(s *Server) {
 	fl.end(s)
 }
 
-// end ends a flight whose calls have their outcomes. If one is Unknown, the log has to decide first.
-func (fl *flight) end(s *Server) {
+// end ends a lane whose calls have their outcomes. If one is Unknown, the log has to decide first.
+func (fl *forwardedLane) end(s *Server) {
 	switch {
 	case !slices.ContainsFunc(fl.lane.calls, func(k *call) bool { return k.Outcome == command.Unknown }):
 		fl.done()
@@ -95,8 +95,8 @@ func (fl *flight) end(s *Server) {
 	}
 }
 
-// abandon ends a flight that nobody can decide. Its writes in doubt get an error, and its reads are sent again.
-func (fl *flight) abandon(s *Server, why string) {
+// abandon ends a lane that nobody can decide. Its writes in doubt get an error, and its reads are sent again.
+func (fl *forwardedLane) abandon(s *Server, why string) {
 	for _, k := range fl.lane.calls {
 		switch {
 		case k.Outcome != command.Unknown:
@@ -112,8 +112,8 @@ func (fl *flight) abandon(s *Server, why string) {
 	fl.done()
 }
 
-// decide ends a flight with the logged replies and messages of its first calls. The later calls are sent again.
-func (fl *flight) decide(s *Server, v *forwardpb.Verdict) {
+// decide ends a lane with the logged replies and messages of its first calls. The later calls are sent again.
+func (fl *forwardedLane) decide(s *Server, v *forwardpb.Verdict) {
 	l, again := fl.lane, false
 	replies, published := v.Replies, publishedBy(v.Published)
 	l.recalls++
@@ -147,8 +147,8 @@ func (fl *flight) decide(s *Server, v *forwardpb.Verdict) {
 	fl.done()
 }
 
-// answer ends a flight with the other node's outcomes and replies.
-func (fl *flight) answer(s *Server, a *forwardpb.Answer) {
+// answer ends a lane with the other node's outcomes and replies.
+func (fl *forwardedLane) answer(s *Server, a *forwardpb.Answer) {
 	calls, replies := fl.lane.calls, a.Replies
 	whole := len(a.Outcomes) == len(calls) && len(a.Lengths) == len(calls)
 	fl.lane.remote = a.Refusal == forwardpb.Refusal_REFUSAL_NONE

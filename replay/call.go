@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// maxUnanswered bounds the requests of a flight that have no answer. The writer's share of the budget bounds
+	// maxUnanswered bounds the requests of a call that have no answer. The writer's share of the budget bounds
 	// their bytes.
 	maxUnanswered = 64
 	// leastSpacing is the shortest time after a request at which one that isn't full follows it unanswered.
@@ -37,13 +37,13 @@ const (
 
 var errLate = status.Error(codes.DeadlineExceeded, "the answer didn't come in time")
 
-// flight is one call to a target partition. It carries the requests of a lane in order, and lasts until all of them
-// are answered. One goroutine writes the requests, and the lane's own reads the answers.
+// applyCall is one call to a target partition. It carries the requests of a sublink in order, and lasts until all of
+// them are answered. One goroutine writes the requests, and the sublink's own reads the answers.
 //
 // A full request is sent at once. One that can still grow waits for the last answer, or for the spacing. So a far
 // target gets changes without waiting for a round trip, and a busy one gets fewer and larger requests.
-type flight struct {
-	l       *lane
+type applyCall struct {
+	l       *sublink
 	stream  grpc.ClientStream
 	single  bool // the call is Apply
 	cancel  context.CancelCauseFunc
@@ -63,9 +63,9 @@ type departure struct {
 	written chan struct{} // closed when the request's buffer isn't read any more
 }
 
-// fly sends a lane's first request p, and those that follow while answers are due. After an error, the request
-// that failed is the lane's first.
-func fly(l *lane, p *request) error {
+// runCall sends a sublink's first request p, and those that follow while answers are due. After an error, the request
+// that failed is the sublink's first.
+func runCall(l *sublink, p *request) error {
 	w, sink := l.w, l.w.sink
 	var after []byte
 	var part uint32
@@ -77,7 +77,7 @@ func fly(l *lane, p *request) error {
 		return err
 	}
 	defer first.release()
-	f := &flight{
+	f := &applyCall{
 		l: l, single: time.Now().UnixNano() < sink.singlyUntil.Load(), unanswered: 1, spacing: leastSpacing,
 		sent: make(chan departure, maxUnanswered), changed: make(chan struct{}, 1),
 	}
@@ -94,7 +94,7 @@ func fly(l *lane, p *request) error {
 	return f.broken(err)
 }
 
-func (f *flight) call(ctx context.Context, rc replaypb.ReplayClient, first *payload) (err error) {
+func (f *applyCall) call(ctx context.Context, rc replaypb.ReplayClient, first *payload) (err error) {
 	ctx, f.cancel = context.WithCancelCause(ctx)
 	defer f.cancel(nil)
 	deadline := time.AfterFunc(f.timeout(first), func() { f.cancel(errLate) })
@@ -118,18 +118,18 @@ func (f *flight) call(ctx context.Context, rc replaypb.ReplayClient, first *payl
 }
 
 // timeout returns how long the answer to a request may take once those before it are answered.
-func (f *flight) timeout(out *payload) time.Duration {
+func (f *applyCall) timeout(out *payload) time.Duration {
 	return min(f.l.w.sink.pace.apply+time.Duration(out.header.Size)*time.Second/slowest, maxTimeout)
 }
 
 // writeAll writes requests until none is due, or the call ends. The reader learns of errors from the stream.
-func (f *flight) writeAll(ctx context.Context, out *payload) {
+func (f *applyCall) writeAll(ctx context.Context, out *payload) {
 	l := f.l
 	defer close(f.sent)
 	defer l.w.survivePanic()
 	defer f.stream.CloseSend() //nolint:errcheck // it always returns nil
-	l.setFlight(f)
-	defer l.setFlight(nil)
+	l.setCall(f)
+	defer l.setCall(nil)
 	for f.write(out) == nil && !f.single {
 		last := out.request
 		p := f.awaitNext(ctx, last)
@@ -143,13 +143,13 @@ func (f *flight) writeAll(ctx context.Context, out *payload) {
 	}
 }
 
-func (l *lane) setFlight(f *flight) {
+func (l *sublink) setCall(f *applyCall) {
 	l.w.mu.Lock()
 	defer l.w.mu.Unlock()
-	l.flight = f
+	l.call = f
 }
 
-func (f *flight) write(out *payload) error {
+func (f *applyCall) write(out *payload) error {
 	d := departure{out, time.Now(), make(chan struct{})}
 	defer close(d.written)
 	defer out.release()
@@ -157,12 +157,12 @@ func (f *flight) write(out *payload) error {
 	return out.writeTo(f.stream)
 }
 
-// wake makes the writing goroutine look at the lane again.
-func (f *flight) wake() { wakeup.Send(f.changed) }
+// wake makes the writing goroutine look at the sublink again.
+func (f *applyCall) wake() { wakeup.Send(f.changed) }
 
-// awaitNext returns the request after last when it is due. It returns nil when the flight is over: everything is
-// answered and nothing is ready, or another lane waits for the slot.
-func (f *flight) awaitNext(ctx context.Context, last *request) *request {
+// awaitNext returns the request after last when it is due. It returns nil when the call is over: everything is
+// answered and nothing is ready, or another sublink waits for the slot.
+func (f *applyCall) awaitNext(ctx context.Context, last *request) *request {
 	w, began := f.l.w, time.Now()
 	for ctx.Err() == nil && !w.sink.gates.crowded(f.l.n) {
 		w.mu.Lock()
@@ -186,7 +186,7 @@ func (f *flight) awaitNext(ctx context.Context, last *request) *request {
 }
 
 // takeLocked seals the request after last, if it is due. Otherwise pause, unless it is 0, says when it will be.
-func (f *flight) takeLocked(last *request, waited time.Duration) (p *request, pause time.Duration) {
+func (f *applyCall) takeLocked(last *request, waited time.Duration) (p *request, pause time.Duration) {
 	p, f.pacing = last.next, false
 	switch {
 	case f.unanswered == 0: // last has left the queue
@@ -197,7 +197,7 @@ func (f *flight) takeLocked(last *request, waited time.Duration) (p *request, pa
 		f.pacing = true
 		return nil, f.spacing - waited
 	}
-	// A full sync begins and ends outside the flight, so the next chunk may not follow the last request.
+	// A full sync begins and ends outside the call, so the next chunk may not follow the last request.
 	if last.end || p != nil && p.chunk != last.chunk {
 		return nil, 0
 	}
@@ -208,7 +208,7 @@ func (f *flight) takeLocked(last *request, waited time.Duration) (p *request, pa
 }
 
 // readAll reads the answers. It returns nil early if the requests without an answer have to be sent again.
-func (f *flight) readAll(deadline *time.Timer) error {
+func (f *applyCall) readAll(deadline *time.Timer) error {
 	var answered time.Time
 	for d := range f.sent {
 		deadline.Reset(f.timeout(d.payload))
@@ -231,7 +231,7 @@ func (f *flight) readAll(deadline *time.Timer) error {
 }
 
 // measure counts an answer. previous is when the one before came.
-func (f *flight) measure(d departure, resp *replaypb.ApplyResponse, previous time.Time) {
+func (f *applyCall) measure(d departure, resp *replaypb.ApplyResponse, previous time.Time) {
 	w, h, took := f.l.w, d.header, time.Since(d.at)
 	w.sink.sent.Add(h.Size)
 	w.sink.content.Add(h.PlainSize)
@@ -248,7 +248,7 @@ func (f *flight) measure(d departure, resp *replaypb.ApplyResponse, previous tim
 	}
 }
 
-func (f *flight) arrived(p *request, resp *replaypb.ApplyResponse) (inStep bool) {
+func (f *applyCall) arrived(p *request, resp *replaypb.ApplyResponse) (inStep bool) {
 	w := f.l.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -263,7 +263,7 @@ func (f *flight) arrived(p *request, resp *replaypb.ApplyResponse) (inStep bool)
 
 // broken notes the chunks that may have taken effect although the call failed, and returns the error to handle.
 // After a refusal there are none, because the target stops there.
-func (f *flight) broken(err error) error {
+func (f *applyCall) broken(err error) error {
 	l := f.l
 	l.w.mu.Lock()
 	defer l.w.mu.Unlock()
@@ -273,7 +273,7 @@ func (f *flight) broken(err error) error {
 	for p, n := l.first, 1; n < f.unanswered && !p.next.end; p, n = p.next, n+1 {
 		if bytes.Equal(p.next.through, p.through) {
 			// Nothing tells how many of these chunks the target has, and it would take each for the next one.
-			// The error doesn't wrap err, because the lane would retry that.
+			// The error doesn't wrap err, because the sublink would retry that.
 			return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeTargetDown,
 				What: fmt.Sprintf("partition %d of %s: the full sync was interrupted within a large key, and "+
 					"continues at the start of that key: %v", l.n, l.w.sink.where(), err)}

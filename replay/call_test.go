@@ -54,7 +54,7 @@ func TestRangesDontWaitForAnswers(t *testing.T) {
 }
 
 // The requests in flight stay within the writer's share of the budget.
-func TestFlightKeepsToTheBudget(t *testing.T) {
+func TestCallKeepsToTheBudget(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		const budget = 32 << 10
 		target, s, sink := farTarget(t)

@@ -15,22 +15,22 @@ import (
 
 var errLate = status.Error(codes.DeadlineExceeded, "the answer didn't come in time")
 
-// fly makes one call to the partition's leader. It sends the queued units, and those that are queued
+// call makes one call to the partition's leader. It sends the queued units, and those that are queued
 // while answers are due.
-func (l *lane) fly(ctx context.Context, c replaypb.ImportClient) (err error) {
+func (s *sender) call(ctx context.Context, c replaypb.ImportClient) (err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	deadline := time.AfterFunc(callWithin, func() { cancel(errLate) })
 	defer deadline.Stop()
-	if !l.singly {
+	if !s.singly {
 		var stream batchStream
 		if stream, err = c.ApplyMany(ctx); err == nil {
-			err = l.exchange(stream, deadline)
+			err = s.exchange(stream, deadline)
 		}
-		l.singly = status.Code(err) == codes.Unimplemented
+		s.singly = status.Code(err) == codes.Unimplemented
 	}
-	if l.singly {
-		err = l.sendOne(ctx, c)
+	if s.singly {
+		err = s.sendOne(ctx, c)
 	}
 	if err != nil && errors.Is(context.Cause(ctx), errLate) {
 		return errLate
@@ -39,14 +39,14 @@ func (l *lane) fly(ctx context.Context, c replaypb.ImportClient) (err error) {
 }
 
 // sendOne is a call to a node without ApplyMany.
-func (l *lane) sendOne(ctx context.Context, c replaypb.ImportClient) error {
-	units, _ := l.unitsAfter(l.checkpoint)
+func (s *sender) sendOne(ctx context.Context, c replaypb.ImportClient) error {
+	units, _ := s.unitsAfter(s.checkpoint)
 	if len(units) == 0 {
 		return nil
 	}
-	result, err := c.Apply(ctx, l.batch(l.checkpoint, l.resume, units))
+	result, err := c.Apply(ctx, s.batch(s.checkpoint, s.resume, units))
 	if err == nil {
-		l.learn(result)
+		s.learn(result)
 	}
 	return err
 }
@@ -55,22 +55,22 @@ type batchStream = grpc.BidiStreamingClient[replaypb.ImportBatch, replaypb.Impor
 
 // exchange returns when all that it has sent is applied, or the partition has ended the call because
 // its checkpoint is elsewhere. The window bounds the units in flight.
-func (l *lane) exchange(stream batchStream, deadline *time.Timer) error {
-	sent, resume := l.checkpoint, l.resume
-	for l.pipeline.ctx.Err() == nil {
-		answered := compareCheckpoints(l.checkpoint, sent) >= 0
+func (s *sender) exchange(stream batchStream, deadline *time.Timer) error {
+	sent, resume := s.checkpoint, s.resume
+	for s.pipeline.ctx.Err() == nil {
+		answered := compareCheckpoints(s.checkpoint, sent) >= 0
 		if answered {
-			sent = l.checkpoint
+			sent = s.checkpoint
 		}
 		// Each batch costs the partition a sync of its log, so only a full one follows an unanswered
 		// one. None does until the partition has told its checkpoint, which may lie far ahead.
-		units, full := l.unitsAfter(sent)
+		units, full := s.unitsAfter(sent)
 		if len(units) == 0 && answered {
 			return stream.CloseSend() // the status would cost a round trip, and say nothing
 		}
-		if answered || full && l.checkpoint != nil {
-			batch := l.batch(sent, resume, units)
-			sent, resume = l.checkpointAt(units[len(units)-1], batch.ReplicationId), nil
+		if answered || full && s.checkpoint != nil {
+			batch := s.batch(sent, resume, units)
+			sent, resume = s.checkpointAt(units[len(units)-1], batch.ReplicationId), nil
 			// After io.EOF, Recv has the remaining answers and the reason.
 			if err := stream.Send(batch); err == nil {
 				continue
@@ -85,7 +85,7 @@ func (l *lane) exchange(stream batchStream, deadline *time.Timer) error {
 			return err
 		}
 		deadline.Reset(callWithin)
-		l.learn(result)
+		s.learn(result)
 	}
 	return nil
 }

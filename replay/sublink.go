@@ -13,37 +13,37 @@ import (
 	"github.com/zankv/zankv/cluster/store"
 )
 
-// lane carries changes from one source partition to one target partition. Writer.mu guards all
+// sublink carries changes from one source partition to one target partition. Writer.mu guards all
 // fields except w and n, which are constant, and behind and waits, which gates.mu guards.
-type lane struct {
+type sublink struct {
 	w *Writer
 	n uint32
-	// busy: the lane belongs to a goroutine, a retry timer or a gate's queue, and to only one of
+	// busy: the sublink belongs to a goroutine, a retry timer or a gate's queue, and to only one of
 	// them.
 	busy  bool
-	needs bool // the lane needs a full sync before it can take changes from the log
-	// syncing: rows of a snapshot go to this lane.
+	needs bool // the sublink needs a full sync before it can take changes from the log
+	// syncing: rows of a snapshot go to this sublink.
 	syncing bool
 	// doubt: it isn't known whether the last request took effect.
 	doubt bool
 
 	first, last *request // the queue of requests; those in flight come first
 	// checkpoint is the checkpoint that the target has confirmed, and time is the source's clock there.
-	// to is the end of the last request; every change of the lane up to there is in a request.
+	// to is the end of the last request; every change of the sublink up to there is in a request.
 	checkpoint, to store.MutationPosition
 	time           int64
 
-	flight  *flight // the call in progress, if it takes further requests
-	state   *laneState
-	figures laneFigures
+	call    *applyCall // the call in progress, if it takes further requests
+	state   *sublinkState
+	figures sublinkFigures
 
 	waits  bool
-	behind *lane
+	behind *sublink
 }
 
-// laneState holds the fields that only a full sync or an error needs. Few lanes have one at any
+// sublinkState holds the fields that only a full sync or an error needs. Few sublinks have one at any
 // time.
-type laneState struct {
+type sublinkState struct {
 	// For a full sync in progress, base is the lowest snapshot position among its parts, and the
 	// log continues from there. The target has all keys up to through. The queued chunks cover the
 	// keys up to covered. part numbers the next chunk.
@@ -64,27 +64,27 @@ type laneState struct {
 	at      time.Time
 }
 
-type laneFigures struct {
+type sublinkFigures struct {
 	ranges, chunks, retries, applied, skipped, conflicts uint64
 }
 
-func (l *lane) more() *laneState {
+func (l *sublink) more() *sublinkState {
 	if l.state == nil {
-		l.state = &laneState{}
+		l.state = &sublinkState{}
 	}
 	return l.state
 }
 
 // open asks the target for the sender's checkpoint. persist explains told.
-func (l *lane) open(ctx context.Context, told func(error)) (*replaypb.OpenResponse, error) {
+func (l *sublink) open(ctx context.Context, told func(error)) (*replaypb.OpenResponse, error) {
 	req := &replaypb.OpenRequest{Namespace: l.w.sink.namespace, Partition: l.n, Sender: l.w.sender, Growth: l.w.growth}
 	return l.w.sink.client.openCall(ctx, req.Namespace, l.n, told, func(ctx context.Context, rc replaypb.ReplayClient) (*replaypb.OpenResponse, error) {
 		return rc.Open(ctx, req)
 	})
 }
 
-// setCheckpoint sets the lane's state from the target's answer. The caller must be the lane's only user.
-func (l *lane) setCheckpoint(r *replaypb.OpenResponse) error {
+// setCheckpoint sets the sublink's state from the target's answer. The caller must be the sublink's only user.
+func (l *sublink) setCheckpoint(r *replaypb.OpenResponse) error {
 	if r.Cluster != "" && r.Cluster != l.w.peer {
 		return l.w.sink.unfit("the node that leads partition %d is of cluster %s, not of %s", l.n, r.Cluster, l.w.peer)
 	}
@@ -126,7 +126,7 @@ func pbCursor(c store.MutationPosition) *replaypb.Cursor {
 }
 
 // tailLocked returns the last request, or a new one if the last one is sealed.
-func (l *lane) tailLocked(chunk bool) *request {
+func (l *sublink) tailLocked(chunk bool) *request {
 	if p := l.last; p != nil && !p.sealed {
 		return p
 	}
@@ -140,8 +140,8 @@ func (l *lane) tailLocked(chunk bool) *request {
 	return p
 }
 
-// sliceLocked appends the lane's part of an event.
-func (l *lane) sliceLocked(at event.Position, numbers []uint32, part *event.Event, big *large) {
+// sliceLocked appends the sublink's part of an event.
+func (l *sublink) sliceLocked(at event.Position, numbers []uint32, part *event.Event, big *large) {
 	w := l.w
 	need := sliceBytes + lengthBytes*len(numbers)
 	for i := range part.Mutations {
@@ -168,15 +168,15 @@ func (l *lane) sliceLocked(at event.Position, numbers []uint32, part *event.Even
 	l.kickLocked()
 }
 
-// sealLocked closes the last request. It ends at the lane's current end.
-func (l *lane) sealLocked() {
+// sealLocked closes the last request. It ends at the sublink's current end.
+func (l *sublink) sealLocked() {
 	p := l.last
 	if p == nil || p.sealed {
 		return
 	}
 	p.sealed, p.ready = true, true
-	if l.flight != nil {
-		l.flight.wake()
+	if l.call != nil {
+		l.call.wake()
 	}
 	p.to, p.time, p.origins = l.to, l.w.mu.time, l.w.mu.origins
 	if p.chunk && !p.end {
@@ -187,10 +187,10 @@ func (l *lane) sealLocked() {
 	}
 }
 
-// kickLocked starts sending if a request is ready and the lane isn't busy.
-func (l *lane) kickLocked() {
+// kickLocked starts sending if a request is ready and the sublink isn't busy.
+func (l *sublink) kickLocked() {
 	w := l.w
-	if f := l.flight; f != nil && !f.pacing {
+	if f := l.call; f != nil && !f.pacing {
 		f.wake()
 	}
 	if l.busy || l.first == nil || !l.first.ready || w.mu.err != nil || w.mu.closed {
@@ -202,9 +202,9 @@ func (l *lane) kickLocked() {
 }
 
 // advanceLocked queues a request without changes that only advances the target's checkpoint. It does
-// so if the lane has no other request and the target doesn't know the current position and time
+// so if the sublink has no other request and the target doesn't know the current position and time
 // yet.
-func (l *lane) advanceLocked() {
+func (l *sublink) advanceLocked() {
 	w := l.w
 	if l.first != nil || l.needs || l.syncing || w.mu.reached.Compare(l.checkpoint.Position) < 0 {
 		return
@@ -215,9 +215,9 @@ func (l *lane) advanceLocked() {
 	l.queueEmptyLocked()
 }
 
-// catchUpLocked makes sure that a request covers the last event, even if the lane got nothing of it. Unlike
+// catchUpLocked makes sure that a request covers the last event, even if the sublink got nothing of it. Unlike
 // advanceLocked, it also queues one behind a request in flight.
-func (l *lane) catchUpLocked() {
+func (l *sublink) catchUpLocked() {
 	w := l.w
 	if l.needs || l.syncing || l.last != nil && (!l.last.sealed || l.last.chunk) ||
 		max(l.to.Position.Index, l.checkpoint.Position.Index) >= w.mu.last.Index {
@@ -226,7 +226,7 @@ func (l *lane) catchUpLocked() {
 	l.queueEmptyLocked()
 }
 
-func (l *lane) queueEmptyLocked() {
+func (l *sublink) queueEmptyLocked() {
 	p := l.tailLocked(false)
 	p.names = l.w.mu.names
 	l.w.pay(p)
@@ -234,7 +234,7 @@ func (l *lane) queueEmptyLocked() {
 }
 
 // sealToSendLocked seals a queued request and returns it. It returns nil if p is nil or may not be sent.
-func (l *lane) sealToSendLocked(p *request) *request {
+func (l *sublink) sealToSendLocked(p *request) *request {
 	w := l.w
 	if p == nil || !p.ready || w.mu.err != nil || w.mu.closed {
 		return nil
@@ -242,7 +242,7 @@ func (l *lane) sealToSendLocked(p *request) *request {
 	if p.sealed {
 		return p
 	}
-	if !p.chunk { // the request holds every change of the lane up to w.mu.reached
+	if !p.chunk { // the request holds every change of the sublink up to w.mu.reached
 		l.to = store.MutationPosition{Position: w.mu.reached, Done: store.AllDone}
 	}
 	l.sealLocked()
@@ -250,7 +250,7 @@ func (l *lane) sealToSendLocked(p *request) *request {
 }
 
 // doneLocked removes the first request after the target has applied it.
-func (l *lane) doneLocked(p *request) {
+func (l *sublink) doneLocked(p *request) {
 	l.first = p.next
 	if l.first == nil {
 		l.last = nil
@@ -260,22 +260,22 @@ func (l *lane) doneLocked(p *request) {
 }
 
 // dropLocked discards all requests.
-func (l *lane) dropLocked() {
+func (l *sublink) dropLocked() {
 	for p := l.first; p != nil; p = p.next {
 		l.w.discardLocked(p)
 	}
 	l.first, l.last = nil, nil
 }
 
-// wantsRow reports whether the lane needs a snapshot row, which is so if the row's key is after
+// wantsRow reports whether the sublink needs a snapshot row, which is so if the row's key is after
 // begun. It doesn't compare with through, because the writer's caller calls this while the target's
 // answers advance through.
-func (l *lane) wantsRow(key []byte) bool {
+func (l *sublink) wantsRow(key []byte) bool {
 	return l.syncing && (len(l.state.begun) == 0 || bytes.Compare(key, l.state.begun) > 0)
 }
 
-// abandon takes a lane out of its gate's queue, or stops its retry timer.
-func (l *lane) abandon() {
+// abandon takes a sublink out of its gate's queue, or stops its retry timer.
+func (l *sublink) abandon() {
 	w := l.w
 	w.mu.Lock()
 	stopped := l.state != nil && l.state.timer != nil && l.state.timer.Stop()
@@ -292,14 +292,14 @@ func (l *lane) abandon() {
 }
 
 // gap is the error for a target whose checkpoint went back.
-func (l *lane) gap(at, from store.MutationPosition) *changefeed.Error {
+func (l *sublink) gap(at, from store.MutationPosition) *changefeed.Error {
 	return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeTargetGap,
 		What: fmt.Sprintf("partition %d of %s has %s only up to %s, but had it up to %s", l.n, l.w.sink.where(), l.w.id, at, from)}
 }
 
 // overtaken is the error for a full sync from the same base that another process continued or
 // restarted.
-func (l *lane) overtaken(at, want []byte) *changefeed.Error {
+func (l *sublink) overtaken(at, want []byte) *changefeed.Error {
 	return &changefeed.Error{Stage: changefeed.StageSink, Code: changefeed.CodeFenced,
 		Action: "nothing, if it continues by itself; otherwise check that one process alone carries the partition",
 		What: fmt.Sprintf("partition %d of %s has the state of %s up to key %.40q, and not %.40q: "+

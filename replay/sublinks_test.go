@@ -167,7 +167,7 @@ func TestSlowPartition(t *testing.T) {
 		if held := meter.Buffered.Load(); held > budget {
 			t.Errorf("%d bytes are held, of a budget of %d", held, budget)
 		}
-		testkit.Eventually(t, "what has another lane went on", func() bool {
+		testkit.Eventually(t, "what has another sublink went on", func() bool {
 			r := target.partitions[1]
 			r.mu.Lock()
 			defer r.mu.Unlock()
@@ -287,7 +287,7 @@ func TestTimeIsTheLogs(t *testing.T) {
 	})
 }
 
-// Lanes without changes are told the stream's position and the time, once.
+// Sublinks without changes are told the stream's position and the time, once.
 func TestPlacesMove(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		target := newTarget(t, 1, 4, "crc16")
@@ -435,7 +435,7 @@ func TestGate(t *testing.T) {
 		waiting := func(w *Writer) bool {
 			sink.gates.mu.Lock()
 			defer sink.gates.mu.Unlock()
-			return w.mu.lanes[0].waits
+			return w.mu.sublinks[0].waits
 		}
 		closed := 0
 		for n, w := range all {

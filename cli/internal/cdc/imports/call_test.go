@@ -70,7 +70,7 @@ func (p *fakePartition) Recv() (*replaypb.ImportResult, error) {
 	case p.ended:
 		return nil, io.EOF
 	case len(p.waiting) == 0:
-		p.t.Fatal("the lane waits for an answer that isn't due")
+		p.t.Fatal("the sender waits for an answer that isn't due")
 	}
 	b := p.waiting[0]
 	p.waiting = p.waiting[1:]
@@ -92,16 +92,16 @@ func TestFlights(t *testing.T) {
 		to, w := &c.partition, &wave{}
 		p := &pipeline{target: &target{}, copy: 1, id: func() string { return "" }}
 		p.ctx, p.fail = context.WithCancelCause(t.Context())
-		l := &lane{pipeline: p, parts: []part{{make([]unit, units), w}}}
+		s := &sender{pipeline: p, parts: []part{{make([]unit, units), w}}}
 		w.parts.Add(1)
 		var want []int64
 		for i := range int64(units) {
-			l.parts[0].units[i].add(place{step: i + 1}, appendCommand(nil, line{make([]byte, batchBytes/perBatch-1000)}))
+			s.parts[0].units[i].add(place{step: i + 1}, appendCommand(nil, line{make([]byte, batchBytes/perBatch-1000)}))
 			want = append(want, i+1)
 		}
 		to.t, want = t, want[to.step:]
-		for len(l.parts) > 0 {
-			if err := l.fly(p.ctx, to); !errors.Is(err, errCut) {
+		for len(s.parts) > 0 {
+			if err := s.call(p.ctx, to); !errors.Is(err, errCut) {
 				must(t, err)
 			}
 		}
