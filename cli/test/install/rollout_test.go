@@ -113,7 +113,7 @@ func (k *kubelet) checkUpgrades(chart string) {
 	first := func(p *livePod) bool { return strings.HasSuffix(p.Metadata.Name, "-0") }
 	k.sick = func(p *livePod) (bool, bool) { return first(p), true }
 	watch("two ready pods of each kind", 0, func(ready []livePod) bool { return len(ready) == 4 })
-	helm := begin("201m", "--server-side=false") // as upgrading.md says
+	helm := begin("201m", "--server-side=false") // as upgrading-older.md says
 	watch("an upgrade that doesn't cure pod 0", 2, func([]livePod) bool {
 		return k.said("2 of 3 pods of zankv-node are ready\nzankv-node-2 waits until the other pods are ready\n" +
 			"zankv-node-1 waits until the other pods are ready\n2 of 3 pods of zankv-etcd are ready\n")
