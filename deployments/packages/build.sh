@@ -70,6 +70,7 @@ find README.md deployments/{manual,examples,alerts,dashboards,schemas,rsync,dock
   -exec cp --parents --no-preserve=mode -t "$doc" {} +
 find backupfmt cdc cluster conflict replay wal deployments/{local,kafka,toolchain/rocksdb} -name '*.md' \
   -exec cp --parents --no-preserve=mode -t "$doc" {} +
+find cli -name DESIGN.md -exec cp --parents --no-preserve=mode -t "$doc" {} +
 
 needs=$(objdump -T "$root"/bin/* "$root"/lib/zankv/* | grep -o 'GLIBC_[0-9.]*' | sort -uV | tail -n 1)
 if [ "$(printf '%s\n' "GLIBC_$glibc" "$needs" | sort -V | tail -n 1)" != "GLIBC_$glibc" ]; then
