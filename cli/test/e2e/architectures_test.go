@@ -49,7 +49,7 @@ func TestMixedArchitectures(t *testing.T) {
 	}
 }
 
-// catchUpAndLead has a node get the leader's snapshot, take over, and answer like Redis.
+// catchUpAndLead has a node get the leader's snapshot, take over, and replicate random commands.
 func catchUpAndLead(t *testing.T, c *processes.Cluster, leader, behind *processes.Node) {
 	makeLeader(t, c, leader)
 	behind.Kill()
@@ -74,7 +74,7 @@ func catchUpAndLead(t *testing.T, c *processes.Cluster, leader, behind *processe
 
 	makeLeader(t, c, behind)
 	ours, oracle := conformance.Dial(t, behind.Bound("default")), conformance.Dial(t, conformance.StartRedis(t))
-	conformance.RunTransactions(t, ours, oracle, testkit.Seed(t))
+	conformance.RunStreams(t, ours, oracle, testkit.Seed(t))
 	equalChecksums(t, c, "default-0")
 	must(t, "the logs", c.Alarms())
 }
