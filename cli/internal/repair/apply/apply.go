@@ -55,7 +55,7 @@ type Options struct {
 	// Rewrite writes keys that are equal, too. Force ignores the versions in the plan. Unconfirmed doesn't wait
 	// for the other cluster. DryRun only reads and decides.
 	Rewrite, Force, Unconfirmed, DryRun bool
-	// Since returns what has happened to some keys of a database in A since the plan was made. It may be nil.
+	// Since returns the changes of some keys in cluster A after the plan was made. Since may be nil.
 	Since func(ctx context.Context, database int, in *contents.Live, keys [][]byte) ([]*Since, error)
 	// Report gets the outcomes of each group of lines. They belong to one database.
 	Report func([]*Outcome) error
