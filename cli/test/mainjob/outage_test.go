@@ -183,10 +183,17 @@ func TestGapsAreShown(t *testing.T) {
 	slow.Kill()
 	wantText(t, run(t, 1, o.Repair, "status", "--clusters", o.grpc+","+o.standby.grpc), "default of dc-b isn't consistent")
 	o.Kill()
-	out, err := processes.Run(bounded(t), o.Repair, "failover", "--to", o.standby.grpc, "--from-nodes", o.grpc,
-		"--state", t.TempDir()+"/failover.json")
-	must(t, err)
-	wantText(t, out.Stdout+out.Stderr, `a part of key "a-queue"`)
+	failover := []string{"failover", "--to", o.standby.grpc, "--from-nodes", o.grpc, "--state", t.TempDir() + "/failover.json"}
+	for _, want := range []struct {
+		force, text string
+		code        int
+	}{{"false", "dc-b stays closed", 3}, {"true", `a part of key "a-queue"`, 7}} {
+		out, err := processes.Run(bounded(t), o.Repair, append(failover, "--force="+want.force)...)
+		must(t, err)
+		if wantText(t, out.Stdout+out.Stderr, want.text); out.Code != want.code {
+			t.Errorf("%s: exit code %d, want %d", out.Line, out.Code, want.code)
+		}
+	}
 }
 
 func incompressible(size int) []byte {
