@@ -81,6 +81,27 @@ func (d *drill) outboxThatStaysBehind() {
 	}
 }
 
+// outboxInFullSync stops at the gap of a failback's full sync, and so can't move back until that gap is accepted.
+func (d *drill) outboxInFullSync() {
+	if d.topic == "" {
+		d.publish()
+	}
+	d.work(40)
+	pass(2 * time.Minute) // a link tells the standby about the changefeeds
+	d.failOver()
+	d.comeBack()
+	for _, c := range d.clusters() {
+		pass(5 * time.Second) // the old primary finds out that its topics were taken over
+		if d.removeFenced(); !d.tryGrow(c, true) {
+			d.Fatalf("%s can't grow", c)
+		}
+	}
+	b := d.primary.ID
+	d.failBack(answers{contested: b, diverged: b})
+	d.wantSaid(d.story.String(), "changefeed outbox of "+b+" is failed")
+	d.verifyTopic()
+}
+
 // Each way to hold an unsent write back leaves a gap in the changefeeds that would have carried it, and in no other.
 func TestFailbackRecordsGaps(t *testing.T) {
 	feeds := map[string]string{

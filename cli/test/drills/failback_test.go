@@ -42,6 +42,8 @@ type failback struct {
 	ledger *ledger
 	given  map[string]string // the answers so far, by flag
 	asked  []string          // their flags, in the order of the questions
+	// fullSyncs says that the link from the old primary has a reason for a full sync.
+	fullSyncs bool
 }
 
 // failBack makes an old primary equal to the new one, and returns the flags of the questions.
@@ -56,6 +58,7 @@ func (d *drill) failBack(with answers) (asked []string) {
 	f := &failback{
 		handover: d.newHandover(d.command("zankv-repair failback")), answers: with,
 		ledger: d.openLedger(!with.forgotten && !with.truncated && !d.lossIsOutgrown()), given: map[string]string{},
+		fullSyncs: d.fullSyncIsDue() || with.truncated || with.forgotten,
 	}
 	hot := append(slices.DeleteFunc(d.names(), func(name) bool { return !d.oneIn(3) }), d.counter())
 	f.deposed, f.request = true, func(c *cluster) bool { return f.ledger.write(c, pick(d, hot...)) }
@@ -92,6 +95,8 @@ func (f *failback) persevere() {
 			return
 		case r.code == 3 && last.State == "question":
 			f.answer(last)
+		case r.code == 3 && f.fullSyncs && failedOutbox.MatchString(r.String()):
+			f.acceptFullSync(failedOutbox.FindStringSubmatch(r.String())[1])
 		case r.code == 6 && f.given["--diverged"] != f.primary.ID && strings.Contains(r.String(), "left alone"):
 			f.given["--diverged"] = f.primary.ID // as the error advises for a busy key
 		case r.code == 5 && f.stays && strings.Contains(r.String(), "constant writes"):
@@ -103,6 +108,14 @@ func (f *failback) persevere() {
 			f.Fatal("failback doesn't come to an end")
 		}
 	}
+}
+
+var failedOutbox = regexp.MustCompile("changefeed outbox of .*`(zankv-cdc doctor [^`]*)`")
+
+// acceptFullSync lets the outbox continue, which has stopped because a full sync brings keys without their changes.
+func (f *failback) acceptFullSync(doctor string) {
+	f.wantSaid(f.run(doctor, 1).String(), "a full sync has copied keys from "+f.standby.ID, "accept-gap -c "+outbox.id)
+	f.acceptGaps()
 }
 
 func (f *failback) line() string {

@@ -68,6 +68,9 @@ func TestDrills(t *testing.T) {
 	t.Run("death after the commit", func(t *testing.T) {
 		play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 1}, failback: true}, (*drill).dieAfterCommit)
 	})
+	t.Run("outbox in a full sync", func(t *testing.T) {
+		play(t, 1, setup{broker: brokerOf(t), partitions: [2]int{1, 1}, failback: true}, (*drill).outboxInFullSync)
+	})
 	t.Run("two growths before the consumer", func(t *testing.T) {
 		play(t, 2, setup{broker: brokerOf(t), partitions: [2]int{2, 3}}, (*drill).growTwiceBeforeTheConsumer)
 	})

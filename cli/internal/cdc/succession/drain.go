@@ -12,15 +12,15 @@ import (
 	"github.com/zankv/zankv/cdc/event"
 )
 
-// Unready returns why the changefeed can't be drained, or "".
-func (m *Move) Unready(ctx context.Context, from *admin.Client) (string, error) {
+// Unready returns the changefeed or a child of it that can't be drained, or nil.
+func (m *Move) Unready(ctx context.Context, from *admin.Client) (*admin.Status, error) {
 	family, err := m.family(ctx, from)
 	for _, s := range family {
 		if s.State == changefeed.Paused || s.State == changefeed.Failed {
-			return fmt.Sprintf("changefeed %s of %s is %s", s.Spec.ID, m.From, s.State), nil
+			return &s, nil
 		}
 	}
-	return "", err
+	return nil, err
 }
 
 // family returns the changefeed and its children.

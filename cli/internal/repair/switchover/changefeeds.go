@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/zankv/zankv/cdc/base/database"
+	"github.com/zankv/zankv/cdc/changefeed"
 	"github.com/zankv/zankv/cdc/changefeed/admin"
 	"github.com/zankv/zankv/cli/internal/cdc/succession"
 	"github.com/zankv/zankv/cli/internal/client"
@@ -100,11 +101,16 @@ const unlessForced = "--force moves it anyway, which may leave a gap"
 // checkChangefeeds refuses a planned switch if a changefeed can't deliver its last changes.
 func checkChangefeeds(ctx context.Context, r *run) error {
 	err := eachMove(r.journal.Application.Moves, r.From, func(m *succession.Move, from *admin.Client) error {
-		why, err := m.Unready(ctx, from)
-		if why != "" {
-			return failure.New(failure.Refused, "resume it; "+unlessForced, "%s", why)
+		stuck, err := m.Unready(ctx, from)
+		if stuck == nil {
+			return err
 		}
-		return err
+		remedy := "resume it"
+		if stuck.State == changefeed.Failed { // it would fail again, for example at the gap of a failback's full sync
+			remedy = fmt.Sprintf("`zankv-cdc doctor --nodes %s -c %s` says what it needs", r.From, stuck.Spec.ID)
+		}
+		return failure.New(failure.Refused, remedy+"; "+unlessForced, "changefeed %s of %s is %s",
+			stuck.Spec.ID, m.From, stuck.State)
 	})
 	if err != nil && failure.Of(err).Code == failure.Refused {
 		return r.refuseUnlessForced(failure.Of(err))
