@@ -56,6 +56,9 @@ type Options struct {
 	StopWithin time.Duration
 }
 
+// DefaultSavesEvery is the default of Options.SavesEvery. Under lasting writes, a saved checkpoint is up to that old.
+const DefaultSavesEvery = 30 * time.Second
+
 // DefaultBudget is the default of Options.Budget in bytes.
 const DefaultBudget = 256 << 20
 
@@ -68,7 +71,7 @@ func (o *Options) setDefaults() error {
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.SaveEvery = cmp.Or(o.SaveEvery, 5*time.Second)
-	o.SavesEvery = cmp.Or(o.SavesEvery, 30*time.Second)
+	o.SavesEvery = cmp.Or(o.SavesEvery, DefaultSavesEvery)
 	o.RestEvery = cmp.Or(o.RestEvery, 5*time.Minute)
 	o.HeadEvery = cmp.Or(o.HeadEvery, 2*time.Second)
 	o.StopWithin = cmp.Or(o.StopWithin, 5*time.Second)

@@ -221,3 +221,24 @@ func TestLagWhileTheTargetGrows(t *testing.T) {
 		d.must(<-read)
 	})
 }
+
+// Under lasting writes a changefeed saves its checkpoint only twice a minute. These do so at different moments.
+func TestGrowthUnderLastingWrites(t *testing.T) {
+	play(t, 1, setup{partitions: [2]int{1, 1}}, func(d *drill) {
+		writeFor := func(seconds int) {
+			for range seconds {
+				d.do("incr visits")
+				pass(time.Second)
+			}
+		}
+		for _, id := range strings.Fields("a b c d e f") {
+			d.run("zankv-cdc changefeed create -c " + id + " --nodes " + d.primary.GRPC + " --sink-uri file://" + t.TempDir())
+			writeFor(5)
+		}
+		writeFor(120)
+		grown := d.growSoon(d.primary, 0)
+		if writeFor(50); !grown() {
+			d.Fatal("the growth has failed its check before the pause")
+		}
+	})
+}

@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	flushWithin = time.Minute
+	// flushWithin includes the nodes' rehearsal, which may take half of it.
+	flushWithin = 90 * time.Second
 	// The new partitions begin at a round index. A sealed partition still logs elections, so there is a margin.
 	indexStep, termMargin = 1_000_000, 10
 )

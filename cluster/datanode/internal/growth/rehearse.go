@@ -5,12 +5,14 @@ import (
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/wait"
+	"github.com/zankv/zankv/cdc/changefeed/worker"
 	"github.com/zankv/zankv/cdc/event"
 	"github.com/zankv/zankv/cluster/datanode/internal/replicas"
 )
 
-// rehearseWithin allows for a busy changefeed, which saves its progress only every few seconds.
-const rehearseWithin = 20 * time.Second
+// rehearseWithin allows a busy changefeed to deliver an event, and then to wait for its next save. The driver's
+// flushWithin must leave time for the flush after it.
+const rehearseWithin = 15*time.Second + worker.DefaultSavesEvery
 
 // roundsWithin is the share of a pause that the commands under way may take.
 const roundsWithin = time.Second
