@@ -241,7 +241,8 @@ func (m *importing) cutOver(ctx context.Context, line []string) error {
 				}
 				return nil
 			})
-			if redis.HasErrorPrefix(err, "NOREPLICAS") {
+			// Redis checks its fence before its pause, so it may refuse a write before the namespace is open.
+			if redis.HasErrorPrefix(err, "NOREPLICAS") || redis.HasErrorPrefix(err, "The cluster is only allowing syncer write") {
 				c = m.to
 				continue
 			}
