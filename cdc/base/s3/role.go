@@ -72,7 +72,7 @@ func (r *role) keysOrAttempt() (credentials.Value, *loginAttempt) {
 		a := &loginAttempt{done: make(chan struct{})}
 		r.mu.running = a
 		// The attempt serves all callers, so none of their contexts ends it. Its requests have time limits.
-		time.AfterFunc(delay, func() { r.logIn(a) })
+		wait.Then(delay, func() { r.logIn(a) })
 	}
 	if valid {
 		return r.mu.keys, nil

@@ -20,6 +20,17 @@ func For(ctx context.Context, d time.Duration) error {
 	}
 }
 
+// Then calls f on another goroutine after d, which may be zero or negative.
+func Then(d time.Duration, f func()) {
+	if d <= 0 {
+		// In a testing/synctest bubble, Go 1.26 runs a timer that is already due on the caller's thread,
+		// with the bubble's one context for the race detector. Two such timers at once crash the detector.
+		go f()
+		return
+	}
+	time.AfterFunc(d, f)
+}
+
 // Until calls ask until it returns nil, for a state that no event announces. The pauses between
 // calls grow from 1 ms to 50 ms. If ctx ends first, the error wraps ctx's and the last one of ask.
 func Until(ctx context.Context, ask func(context.Context) error) error {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/zankv/zankv/cdc/base/wait"
 )
 
 const (
@@ -48,7 +50,7 @@ func (b *Budget) AdmitWrites(bytes int, start func(end func())) {
 		start(func() {})
 		return
 	}
-	time.AfterFunc(pause, func() { start(w.takeRoom(bytes)) })
+	wait.Then(pause, func() { start(w.takeRoom(bytes)) })
 }
 
 // takeRoom waits for at most mostPause. After that, the partitions' own bounds decide whether the writes are refused.
