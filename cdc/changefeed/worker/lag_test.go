@@ -32,3 +32,14 @@ func TestLagAfterQuietTime(t *testing.T) {
 		t.Errorf("the lag is %+v", l)
 	}
 }
+
+// Each look may find one fresh event under way. The pause before that event is no part of its lag either.
+func TestLagOfRegularWrites(t *testing.T) {
+	var tr track
+	for i := range int64(5) {
+		tr.addEvent(event.Position{Term: 2, Index: uint64(i + 2)}, (i+1)*1e9)
+		if l := tr.lag(event.Position{Term: 2, Index: uint64(i + 1)}); !l.pending || l.since != (i+1)*1e9 {
+			t.Errorf("at look %d the lag is %+v", i, l)
+		}
+	}
+}

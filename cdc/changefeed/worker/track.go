@@ -23,8 +23,8 @@ type track struct {
 	samples samples
 }
 
-// samples holds positions that aren't durable yet, with their times. It keeps as many as it has
-// room for, evenly spread.
+// samples holds runs of events that aren't durable yet, each with the position of its last event and the time of its
+// first. It keeps as many as it has room for, evenly spread.
 type samples struct {
 	n      int
 	every  int64 // least distance between samples, in ns
@@ -41,6 +41,7 @@ func (s *samples) add(at event.Position, time int64) {
 	if s.n == 0 {
 		s.every = sampleEvery
 	} else if time-s.points[s.n-1].time < s.every {
+		s.points[s.n-1].at = at
 		return
 	}
 	if s.n == len(s.points) {
@@ -50,20 +51,19 @@ func (s *samples) add(at event.Position, time int64) {
 	s.n++
 }
 
-// thin drops every other sample. It keeps the first one, which is the oldest. New samples get the
-// same distance as the remaining ones.
+// thin joins the samples in pairs. New samples get the same distance as the remaining ones.
 func (s *samples) thin() {
 	s.every = max(2*s.every, 2*(s.points[s.n-1].time-s.points[0].time)/int64(s.n))
 	for i := range len(s.points) / 2 {
-		s.points[i] = s.points[2*i]
+		s.points[i].at, s.points[i].time = s.points[2*i+1].at, s.points[2*i].time
 	}
 	s.n = len(s.points) / 2
 }
 
-// drop removes every sample that is followed by a durable one.
+// drop removes the samples whose events are all durable.
 func (s *samples) drop(durable event.Position) {
 	i := 0
-	for i+1 < s.n && s.points[i+1].at.Compare(durable) <= 0 {
+	for i < s.n && s.points[i].at.Compare(durable) <= 0 {
 		i++
 	}
 	copy(s.points[:], s.points[i:s.n])
@@ -139,7 +139,6 @@ func (t *track) lag(durable event.Position) lag {
 	t.samples.drop(durable)
 	l := lag{position: durable, since: t.seenTime, settled: t.flowing && durable.Compare(t.given) >= 0}
 	if durable.Compare(t.event) >= 0 {
-		t.samples.n = 0 // otherwise the next event would seem as old as the last one
 		if t.seen.Compare(durable) > 0 {
 			l.position = t.seen
 		}
