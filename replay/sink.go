@@ -208,6 +208,7 @@ func (s *Sink) Open(ctx context.Context, t changefeed.Target) (changefeed.Writer
 	}
 	t.Meter.Trying.Store(nil)
 	t.Meter.Reset.Store(new("make the target forget the source: " + client.ForgetCommand(topo, t.Cluster, s.namespace)))
+	t.Meter.MovesEvery.Store(int64(w.interval))
 	t.Meter.Room.Store(cmp.Or(w.room, anyRoom))
 	if w.resume.InSnapshot {
 		s.log.Info("replay: a full sync follows", "sender", w.id.String(), "target", w.peer, "why", w.why)

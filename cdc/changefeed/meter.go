@@ -34,6 +34,9 @@ type Meter struct {
 
 	// Linger is how long the sink lets changes gather before it writes them. So much lag is normal.
 	Linger atomic.Int64
+	// MovesEvery is how often a link moves its checkpoint past changes that a target partition doesn't get.
+	// So much lag is normal too, but no write waits.
+	MovesEvery atomic.Int64
 	// Trying is the *Error of the sink's last request while the sink itself repeats it; nil after a
 	// success.
 	Trying atomic.Pointer[Error]

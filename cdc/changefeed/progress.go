@@ -98,7 +98,7 @@ type Progress struct {
 
 	// Partitions is the count that the owner has found if it differs from what its process knew, and otherwise 0.
 	Partitions uint32 `json:"partitions,omitempty"`
-	// Room is set by links, except in release 1.2.0. LingerSeconds is Meter.Linger.
+	// Room is set by links, except in release 1.2.0. LingerSeconds is Meter.Linger plus Meter.MovesEvery.
 	Room          *Room   `json:"room,omitempty"`
 	LingerSeconds float64 `json:"linger_seconds,omitempty"`
 

@@ -22,8 +22,9 @@ type Signs struct {
 	TryingFor time.Duration
 	// Outage is the last value of Trying in the time that the shares in Figures cover, or nil.
 	Outage *changefeed.Error
-	// Linger is how many seconds the sink lets changes gather before it writes them.
-	Linger float64
+	// Linger is how many seconds the sink lets changes gather before it writes them. MovesEvery is
+	// Meter.MovesEvery in seconds.
+	Linger, MovesEvery float64
 	// Held is the number of bytes that the log holds for the changefeed; 0 if unknown.
 	Held uint64
 	// Registry is the error of the last save, or nil.
@@ -95,11 +96,14 @@ func Diagnose(s *Signs) (changefeed.State, *changefeed.Trouble) {
 	if s.Gap != nil {
 		return changefeed.Warning, withRates(s, s.Gap)
 	}
-	if s.Figures.LagSeconds < hintLag+s.Linger && !s.Copying {
+	if s.keepsUp() && !s.Copying {
 		return changefeed.Normal, nil
 	}
 	return changefeed.Normal, withRates(s, slow(s))
 }
+
+// keepsUp reports whether the lag is normal. A link between many partitions moves its checkpoint seldom.
+func (s *Signs) keepsUp() bool { return s.Figures.LagSeconds < max(hintLag, 2*s.MovesEvery)+s.Linger }
 
 func failing(s *Signs) *changefeed.Trouble {
 	if s.Failure == nil && s.Trying != nil && s.TryingFor >= warnAfter {

@@ -36,6 +36,7 @@ func TestDiagnose(t *testing.T) {
 		{name: "source slow", signs: Signs{Figures: behind(func(f *changefeed.Figures) { f.WaitSource = 0.9 })},
 			stage: changefeed.StageLogRead, code: changefeed.CodeSourceSlow, reason: "90 %"},
 		{name: "the sink lets changes gather", signs: Signs{Linger: 18, Figures: behind(func(f *changefeed.Figures) { f.WaitSource = 0.9 })}},
+		{name: "a link moves its checkpoint seldom", signs: Signs{MovesEvery: 18, Figures: behind(func(f *changefeed.Figures) { f.WaitSource = 0.9 })}},
 		{name: "decode", signs: Signs{Figures: behind(func(f *changefeed.Figures) { f.Encoding, f.WaitSource = 0.8, 0.1 })},
 			stage: changefeed.StageDecode, code: changefeed.CodeDecode, reason: "80 %"},
 		{name: "byte budget", signs: Signs{Figures: behind(func(f *changefeed.Figures) { f.WaitQuota, f.WaitSink = 0.7, 0.2 }), BudgetUsed: 250 << 20, BudgetTotal: 256 << 20},

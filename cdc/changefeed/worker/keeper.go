@@ -203,7 +203,7 @@ func (w *worker) observe(now time.Time) *changefeed.Progress {
 	for i := range w.spec.Masks {
 		p.MaskMatches = append(p.MaskMatches, (*w.meter.MaskMatches)[i].Load())
 	}
-	p.Room, p.LingerSeconds = w.meter.Room.Load(), time.Duration(w.meter.Linger.Load()).Seconds()
+	p.Room, p.LingerSeconds = w.meter.Room.Load(), signs.Linger+signs.MovesEvery
 	if topic := w.meter.Uncompacted.Load(); topic != nil {
 		p.Uncompacted = *topic
 	}
@@ -307,6 +307,7 @@ func (w *worker) measure(now time.Time, l *lag, head *changefeed.Head, headAt ti
 		s.SourceBusy, s.TargetBusy = k.window.busy()
 		s.Copying = w.copying(now)
 		s.WaitRows, s.RowsBusy = k.window.rows()
+		s.MovesEvery = time.Duration(w.meter.MovesEvery.Load()).Seconds()
 		s.FallsBehind = k.slipping.observe(now, f.LagSeconds)
 	}
 	if s.Linger = time.Duration(w.meter.Linger.Load()).Seconds(); f.LagSeconds < s.Linger+1 {

@@ -61,7 +61,7 @@ func (p *pace) observe(now time.Time, last, reached uint64, entryBytes float64, 
 
 // withRates adds to a diagnosis that the changefeed can't catch up, if that is so. t may be nil.
 func withRates(s *Signs, t *changefeed.Trouble) *changefeed.Trouble {
-	if !s.Rates.Never() || s.Lost == "" && s.Figures.LagSeconds < hintLag+s.Linger {
+	if !s.Rates.Never() || s.Lost == "" && s.keepsUp() {
 		return t
 	}
 	const action = "make the sink or the line faster, or write less"

@@ -242,3 +242,31 @@ func TestGrowthUnderLastingWrites(t *testing.T) {
 		}
 	})
 }
+
+// The standby's link has nothing to send, so its checkpoint moves only once a second. With these round trips, the
+// worker measures its lag just before each move.
+func TestStandbyGrowsUnderLastingWrites(t *testing.T) {
+	for _, delay := range []time.Duration{0, 100 * time.Millisecond} {
+		t.Run(delay.String(), func(t *testing.T) {
+			play(t, 1, setup{partitions: [2]int{1, 1}, delay: delay}, func(d *drill) {
+				d.link(d.standby)
+				noFullSync := d.settleLinks()
+				ctx, stop := context.WithCancel(d.ctx)
+				var writer sync.WaitGroup
+				defer writer.Wait()
+				defer stop()
+				c := d.primary.Client(0)
+				writer.Go(func() {
+					for ; ctx.Err() == nil; pass(100 * time.Millisecond) {
+						if err := c.Incr(d.ctx, "visits").Err(); err != nil {
+							d.Error(err)
+						}
+					}
+				})
+				pass(15 * time.Second)
+				d.standby.Grow(d.T, 2)
+				noFullSync()
+			})
+		})
+	}
+}
