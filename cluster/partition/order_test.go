@@ -222,3 +222,23 @@ func TestMaxEventBytes(t *testing.T) {
 		c.equal()
 	})
 }
+
+// A busy goroutine takes its offer back before the raft loop has woken up.
+func TestMissedOfferIsNotTakenBackAgain(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		c.do("set", "a", "0")
+		l, done := newLane(request("incr", "a"))
+		c.inTurn(func(r *Replica) {
+			r.lead.evaluateLanes([]*queuedLane{l})
+			r.proposer.takeBackOffer()
+			pause(5)
+			r.proposer.offerBatch()
+			if r.proposer.takeBackOffer(); r.proposer.open != nil {
+				t.Error("the raft loop has to come a third time")
+			}
+		})
+		answered(t, "the write", done)
+		expect(t, "the key", c.do("get", "a"), bulk("1"))
+	})
+}

@@ -31,6 +31,8 @@ type proposer struct {
 		sync.Mutex
 		closed []*batch
 		open   *batch
+		// takenBack: the open batch was offered before. missed: the raft loop has come for it meanwhile.
+		takenBack, missed bool
 	}
 }
 
@@ -86,7 +88,7 @@ func (p *proposer) take() (b *batch) {
 	if len(p.offer.closed) > 0 {
 		b, p.offer.closed = p.offer.closed[0], p.offer.closed[1:]
 	} else {
-		b, p.offer.open = p.offer.open, nil
+		b, p.offer.open, p.offer.missed = p.offer.open, nil, p.offer.takenBack
 	}
 	return b
 }
@@ -141,6 +143,7 @@ func (p *proposer) closeBatch() {
 	p.flights.add(b)
 	p.offer.Lock()
 	p.offer.closed = append(p.offer.closed, b)
+	p.offer.takenBack, p.offer.missed = false, false
 	p.offer.Unlock()
 	p.group.Wake()
 }
@@ -159,7 +162,13 @@ func (p *proposer) offerBatch() {
 	}
 	p.peers.Finish(&p.open.Batch)
 	p.offer.Lock()
-	p.offer.open = p.open
+	// If rounds follow each other without a pause, the raft loop may miss every offer.
+	if p.offer.missed {
+		p.offer.Unlock()
+		p.closeBatch()
+		return
+	}
+	p.offer.open, p.offer.takenBack = p.open, false
 	p.offer.Unlock()
 	p.offered = true
 	p.group.Wake()
@@ -173,7 +182,7 @@ func (p *proposer) takeBackOffer() {
 	p.offered = false
 	p.offer.Lock()
 	taken := p.offer.open == nil
-	p.offer.open = nil
+	p.offer.open, p.offer.takenBack = nil, !taken
 	p.offer.Unlock()
 	if taken {
 		b := p.open
