@@ -26,6 +26,8 @@ const (
 	smallCollection = 128
 	// A request that can't start over watches for a disk that turns slow only if it has more than manyArgs.
 	manyArgs = 64
+	// A round continues loaded lanes until they have so many requests.
+	resumedRequests = 128
 )
 
 // laneReads is the state of a lane that has missed.
@@ -62,8 +64,29 @@ func (l *queuedLane) keepsRank(req *command.Request) bool {
 type missLoader struct {
 	applier   *applier
 	evaluator *evaluator
-	spare     *laneReads // for the next lane that misses
-	loaded    func()     // is called on the replica's goroutine when a lane can go on
+	spare     *laneReads    // for the next lane that misses
+	loaded    []*queuedLane // have their rows, and still count as loading until resume
+}
+
+// resume lets the first loaded lanes go on, and reports whether there was one. Rows from a disk take several times
+// the CPU time of cached ones. If a round took all such lanes, more would arrive during it, and rounds would grow.
+// A cached write needs three rounds.
+func (m *missLoader) resume() bool {
+	if len(m.loaded) == 0 {
+		return false
+	}
+	n := 0
+	for left := resumedRequests; left > 0 && n < len(m.loaded); n++ {
+		l := m.loaded[n]
+		left -= len(l.reqs) - l.next
+		if l.reads.loading = false; l.next == len(l.reqs) { // it has failed meanwhile
+			l.reads.release()
+		}
+	}
+	if m.loaded = slices.Delete(m.loaded, 0, n); len(m.loaded) > 0 {
+		m.applier.box.poke()
+	}
+	return true
 }
 
 // evaluate is evaluator.evaluate for the newest request of a lane. After a miss, nothing has changed, and the lane is
@@ -170,12 +193,7 @@ func (m *missLoader) load(l *queuedLane) {
 			defer rehearsal.free()
 			a.rehearse(r.of, r.job, func(rows *store.Snapshot) { rehearsal.run(rows, commands) })
 		}
-		a.box.call(func() {
-			if r.loading = false; l.next == len(l.reqs) { // it has failed meanwhile
-				r.release()
-			}
-			m.loaded()
-		})
+		a.box.call(func() { m.loaded = append(m.loaded, l) })
 	})
 }
 

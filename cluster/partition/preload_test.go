@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -244,5 +245,51 @@ type lastOldValue struct {
 func (o *lastOldValue) OnApplied(ev *event.Event, _ []command.Writer, _ int64) {
 	for i := range ev.Mutations {
 		o.content = string(ev.Mutations[i].Before.Content)
+	}
+}
+
+// The rows of ten pipelines arrive during one long round.
+func TestCachedWritePassesLoadedLanes(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		const lanes, each = 10, coldKeys / 10
+		disk, logged := slowDisk(t), &loggedKeys{}
+		c := newCluster(t, 1, func(o *Options) { o.Observer = logged })
+		m := c.leader()
+		c.forKeys("set k# 1")
+		disk.Forget()
+		c.do("incr", "hot")
+		var dones []chan struct{}
+		c.inTurn(func(r *Replica) {
+			logged.keys = nil
+			for i := range lanes {
+				var reqs []*command.Request
+				for j := range each {
+					reqs = append(reqs, request("incr", fmt.Sprint("k", i*each+j)))
+				}
+				l, done := newLane(reqs...)
+				dones = append(dones, done)
+				r.lead.runLane(l)
+			}
+			pause(50)
+			dones = append(dones, m.pending(request("incr", "hot")))
+		})
+		for _, done := range dones {
+			answered(t, "a lane", done)
+		}
+		if before := slices.Index(logged.keys, "hot"); before < 0 || before > each || len(logged.keys) != coldKeys+1 {
+			t.Errorf("it is write %d of %d", before, len(logged.keys))
+		}
+		c.released()
+	})
+}
+
+type loggedKeys struct {
+	noObserver
+	keys []string
+}
+
+func (o *loggedKeys) OnApplied(ev *event.Event, _ []command.Writer, _ int64) {
+	for i := range ev.Mutations {
+		o.keys = append(o.keys, string(ev.Mutations[i].Key))
 	}
 }

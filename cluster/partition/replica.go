@@ -85,9 +85,7 @@ func newReplica(opts Options) *Replica {
 	r.lead = leader{
 		wiring: w, applier: a, flights: f, proposer: p, evaluator: r.evaluator, replies: &r.replies,
 		returning: &r.returning, reading: make(chan struct{}, 1), settle: r.settle, tenure: newTenure(),
-		misses: missLoader{
-			applier: a, evaluator: r.evaluator, spare: new(laneReads), loaded: func() { r.lead.retry = true },
-		},
+		misses: missLoader{applier: a, evaluator: r.evaluator, spare: new(laneReads)},
 	}
 	r.expirer = expirer{wiring: w, applier: a, flights: f, proposer: p, evaluator: r.evaluator, lead: &r.lead}
 	r.snapshots = snapshots{wiring: w, applier: a}

@@ -18,6 +18,9 @@ const (
 // evaluateLanes runs every request that can run: first in the lanes that had to wait, in order of
 // arrival, then in the new ones.
 func (ld *leader) evaluateLanes(fresh []*queuedLane) {
+	if ld.misses.resume() { // also after the leadership, to release their rows
+		ld.retry = true
+	}
 	if !ld.servingNow() {
 		ld.replies.failLanes(fresh)
 		return
