@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/test/processes"
 )
 
@@ -116,6 +118,10 @@ func (f *Faults) pauseLeader(ctx context.Context) error {
 		return err
 	}
 	defer p.Close()
+	before, err := n.Output()
+	if err != nil {
+		return err
+	}
 	n.Signal(syscall.SIGSTOP)
 	err = f.progress(ctx, during)
 	if err == nil {
@@ -125,9 +131,26 @@ func (f *Faults) pauseLeader(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	answered, err := p.Collect()
-	f.Logf("%s paused: %d of %d probes answered", n.Name, answered, probes)
-	return err
+	answered, closed, err := p.Collect()
+	f.Logf("%s paused: %d of %d probes answered, %d closed", n.Name, answered, probes, closed)
+	if err != nil || closed == 0 {
+		return err
+	}
+	return awaitStandstill(ctx, n, len(before))
+}
+
+// awaitStandstill returns when a node's output, from an offset on, has the only reason to close a probe: the
+// pause has lasted for three seconds. That depends on the election's duration and the machine's load.
+func awaitStandstill(ctx context.Context, n *processes.Node, offset int) error {
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
+	defer cancel()
+	return wait.Until(ctx, func(context.Context) error {
+		out, err := n.Output()
+		if err == nil && !strings.Contains(out[offset:], "has stood still, and closes its clients' connections") {
+			err = fmt.Errorf("%s has closed probes without a long standstill", n.Name)
+		}
+		return err
+	})
 }
 
 func (f *Faults) killNodeAndEtcd(ctx context.Context) error {

@@ -8,6 +8,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -64,16 +65,20 @@ func (p *Probes) Ask() error {
 }
 
 // Collect adds the answers to the history and returns their number. It skips error replies, which
-// say nothing about the key.
-func (p *Probes) Collect() (int, error) {
+// say nothing about the key, and counts the connections that the node has closed.
+func (p *Probes) Collect() (answers, closed int, err error) {
 	var answered History
 	for i, op := range p.asked {
 		value, there, err := receive(p.conns[i])
 		if errors.Is(err, errReply) {
 			continue
 		}
+		if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+			closed++
+			continue
+		}
 		if err != nil {
-			return 0, err
+			return 0, 0, err
 		}
 		op.Output, op.Return = Output{Value: value, Absent: !there}, p.workload.now()
 		answered = append(answered, op)
@@ -81,7 +86,7 @@ func (p *Probes) Collect() (int, error) {
 	p.workload.mu.Lock()
 	defer p.workload.mu.Unlock()
 	p.workload.mu.history = append(p.workload.mu.history, answered...)
-	return len(answered), nil
+	return len(answered), closed, nil
 }
 
 func (p *Probes) ask(c net.Conn, key string) (string, bool, error) {
