@@ -204,23 +204,25 @@ func TestPublishAcrossACutLine(t *testing.T) {
 		plain, pattern := subscriber("subscribe", "news"), subscriber("psubscribe", "n*")
 		shard, other := subscriber("ssubscribe", "news"), subscriber("subscribe", "weather")
 		from := cl.nodes[0].dial(NamespacePort)
-		publishInCut := func(length time.Duration) {
+		publishInCut := func(before, after time.Duration) {
 			publishers.Block(all, true)
-			time.Sleep(5 * time.Second)
+			time.Sleep(before)
 			from.want(":0\r\n", "PUBLISH", "news", "m")
 			from.want(":0\r\n", "SPUBLISH", "news", "m")
-			time.Sleep(length)
+			time.Sleep(after)
 			publishers.Block(all, false)
 			time.Sleep(5 * time.Second)
 			for _, c := range []*client{plain, pattern, shard, other, from} {
 				c.nc.SetDeadline(time.Now().Add(testkit.Patience))
 			}
 		}
-		publishInCut(15 * time.Second)
+		publishInCut(5*time.Second, 15*time.Second)
 		plain.expect(message("message", "news", "m"))
 		pattern.expect(message("pmessage", "n*", "news", "m"))
 		shard.expect(message("smessage", "news", "m"))
-		publishInCut(40 * time.Second)
+		// The sender must have closed its connection, which takes 15 s. A message in its socket may arrive after
+		// any cut, and then nobody has missed it.
+		publishInCut(20*time.Second, 25*time.Second)
 		plain.ended()
 		pattern.ended()
 		shard.ended()
