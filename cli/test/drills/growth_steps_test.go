@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cluster/nodeapi"
 )
 
@@ -68,7 +69,7 @@ func (d *drill) growSoon(c *cluster, within time.Duration) (grown func() bool) {
 	}
 	var obstacles []nodeapi.Obstacle
 	ended := make(chan error, 1)
-	time.AfterFunc(time.Duration(d.rng.Int64N(int64(within)+1)), func() {
+	wait.Then(time.Duration(d.rng.Int64N(int64(within)+1)), func() {
 		d.tell("%s is to grow to %d partitions; --allow-full-sync: %t", c, 2*c.Partitions, c.AllowFullSync)
 		var err error
 		obstacles, err = c.TryGrow(d.ctx, 2*c.Partitions, growthPatience)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/zankv/zankv/backupfmt"
 	"github.com/zankv/zankv/cdc/base/testkit"
+	"github.com/zankv/zankv/cdc/base/wait"
 	"github.com/zankv/zankv/cli/internal/backup/backupdir"
 	"github.com/zankv/zankv/cli/internal/backup/dump"
 	"github.com/zankv/zankv/cli/internal/backup/unfinished"
@@ -112,7 +113,7 @@ func TestAnotherCluster(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		switch breaks {
 		case 0, 2:
-			time.AfterFunc(time.Duration(r.IntN(500))*time.Millisecond, cancel)
+			wait.Then(time.Duration(r.IntN(500))*time.Millisecond, cancel)
 		case 1, 3:
 			broken := &countdown{Context: ctx}
 			broken.n.Store(r.Int64N(600))
