@@ -4,8 +4,10 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -134,6 +136,14 @@ func (s *source) carryMany(t *testing.T, sink *Sink, r *rand.Rand) {
 	s.carry(t, sink, r, carrying{upTo: len(s.events), budget: 1 << 20, stop: never})
 }
 
+// goroutines counts those in bubbles. runtime.NumGoroutine is only an estimate while another thread ends a
+// goroutine, and a bubble's minutes can pass before that thread runs again.
+func goroutines() int {
+	synctest.Wait() // a running goroutine leaves its bubble while it helps the garbage collector
+	stacks := make([]byte, 1<<20)
+	return strings.Count(string(stacks[:runtime.Stack(stacks, true)]), ", synctest bubble ")
+}
+
 // A closed writer leaves no goroutine running and holds no memory.
 func TestNothingIsLeft(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
@@ -149,7 +159,7 @@ func TestNothingIsLeft(t *testing.T) {
 			t.Fatal(err)
 		}
 		sink.pace, sink.chunks = quickPace, smallChunks
-		before := runtime.NumGoroutine()
+		before := goroutines()
 		meter := new(changefeed.Meter)
 		n := 0
 		s.carry(t, sink, r, carrying{upTo: 100, budget: 32 << 10, meter: meter, stop: func() bool { n++; return n%150 == 0 }})
@@ -159,6 +169,6 @@ func TestNothingIsLeft(t *testing.T) {
 		if held := meter.Buffered.Load(); held != 0 {
 			t.Errorf("%d bytes are held", held)
 		}
-		testkit.Eventually(t, "its goroutines have ended", func() bool { return runtime.NumGoroutine() <= before })
+		testkit.Eventually(t, "its goroutines have ended", func() bool { return goroutines() <= before })
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -467,7 +466,7 @@ func TestCloseBreaksOff(t *testing.T) {
 		s := newSource(0, 1)
 		sink := openSink(t, target, s, "")
 		w, meter := begun(t, target, sink, s, 1<<20)
-		before := runtime.NumGoroutine()
+		before := goroutines()
 		hang := make(chan struct{})
 		var hung atomic.Int64
 		target.fault = func(call string, _, _ uint32) fault {
@@ -492,6 +491,6 @@ func TestCloseBreaksOff(t *testing.T) {
 			t.Error("a closed writer takes events")
 		}
 		close(hang)
-		testkit.Eventually(t, "nothing runs", func() bool { return runtime.NumGoroutine() <= before })
+		testkit.Eventually(t, "nothing runs", func() bool { return goroutines() <= before })
 	})
 }
