@@ -113,7 +113,7 @@ func TestChosenFarSiteKeepsItsLeaders(t *testing.T) {
 
 		far.Disk.Slow(Whole, 100*time.Millisecond) // less than its lines take
 		c.Sleep(2 * relievedWithin)
-		if wantOnlySlow(far, `avoids leading: a write to its disk takes 100.0 ms`); ledBy(far) > 0 {
+		if wantOnlySlow(far, `avoids leading: a write to its disk takes `+shown(100)); ledBy(far) > 0 {
 			t.Errorf("%s leads with a slow disk", far)
 		}
 		far.Disk.Slow(Whole, usualSync)
@@ -182,7 +182,7 @@ func TestLoadDisplacesLeaderOnce(t *testing.T) {
 		if got := elections(c) - before; got > 2 {
 			t.Errorf("%d moves", got)
 		}
-		wantOnlySlow(home, `disk takes 100.0 ms`)
+		wantOnlySlow(home, `disk takes `+shown(100))
 		cure(home)
 		c.Green()
 	})
@@ -203,7 +203,7 @@ func TestInheritedLagIsNamed(t *testing.T) {
 		cure(first)
 		ailments["delay"].begin(second)
 		c.Sleep(2 * time.Minute)
-		wantOnlySlow(second, `goes on leading.*majority takes 300.0 ms`)
+		wantOnlySlow(second, `goes on leading.*majority takes `+shown(300))
 		c.Red(health.NodeSlow)
 
 		second.Restart() // as the finding says

@@ -21,10 +21,14 @@ var ailments = map[string]struct {
 	begin   func(*Node)
 	finding string
 }{
-	"disk":  {func(n *Node) { n.Disk.Slow(Whole, 400*time.Millisecond) }, `disk takes 400.0 ms, against 1.0 ms`},
-	"delay": {func(n *Node) { n.SetLines(300*time.Millisecond, 0) }, `majority takes 300.0 ms, against 2.0 ms`},
-	"loss":  {func(n *Node) { n.SetLines(usualTrip, 0.15) }, `majority takes \d{2,3}.\d ms, against 2.0 ms`},
+	"disk":  {func(n *Node) { n.Disk.Slow(Whole, 400*time.Millisecond) }, `disk takes ` + shown(400) + `, against ` + shown(1)},
+	"delay": {func(n *Node) { n.SetLines(300*time.Millisecond, 0) }, `majority takes ` + shown(300) + `, against ` + shown(2)},
+	"loss":  {func(n *Node) { n.SetLines(usualTrip, 0.15) }, `majority takes \d{2,3}.\d ms, against ` + shown(2)},
 }
+
+// shown matches a time in a finding. A node subtracts the time that its largest write may take at 10 MiB/s, so
+// a batch of a few commands lowers the last digit.
+func shown(ms float64) string { return fmt.Sprintf(`(%.1f|%.1f) ms`, ms, ms-0.1) }
 
 func cure(nodes ...*Node) {
 	for _, n := range nodes {
