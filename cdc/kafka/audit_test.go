@@ -113,24 +113,52 @@ func (c watchedConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
+// auditRequests are what the check of a receipt sends on a new connection.
+var auditRequests = []string{"versions", "metadata", "settings", "end", "fetch"}
+
+// beforeRequest ends the connections of a writer, and calls do before one of its next requests. They count from 0.
+func beforeRequest(t *testing.T, a *spread, number int, do func()) {
+	cl, writes := a.sink.cluster, 0
+	cl.drop(shared(t).addr)
+	dial := cl.dialer.network
+	cl.dialer.network = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c, err := dial(ctx, network, addr)
+		return watchedConn{c, func() {
+			if writes++; writes == number+1 {
+				do()
+			}
+		}}, err
+	}
+}
+
+// Another partition of the namespace may repair its own loss, and so fill the lost offsets, at any step of an audit.
+func TestRefillDuringAudit(t *testing.T) {
+	t.Parallel()
+	for i, request := range auditRequests {
+		t.Run("before-"+request, func(t *testing.T) {
+			uri := shared(t).uri(topicOf(t), "")
+			a, sibling := spreadOwner(t, uri, 0, 1, nil), spreadOwner(t, uri, 1, 1, nil)
+			appendStates(t, a, "k")
+			for at, r := range a.auditor.mu.receipts {
+				r.next += 2 // as if the broker had lost the batch
+				a.auditor.putLocked(at, r)
+			}
+			beforeRequest(t, a, i, func() { appendStates(t, sibling, "k", "k") })
+			if lost := lossAfter(t, a); !strings.Contains(lost, "lost records") {
+				t.Errorf("the next owner finds %q", lost)
+			}
+		})
+	}
+}
+
 func TestDeletionDuringAudit(t *testing.T) {
 	t.Parallel()
-	for i, request := range []string{"versions", "metadata", "settings", "fetch"} {
+	for i, request := range auditRequests {
 		t.Run("before-"+request, func(t *testing.T) {
 			b, topic := shared(t), topicOf(t)
 			a := spreadOwner(t, b.uri(topic, ""), 0, 1, nil)
 			appendStates(t, a, "k")
-			cl, writes := a.sink.cluster, 0
-			cl.drop(b.addr)
-			dial := cl.dialer.network
-			cl.dialer.network = func(ctx context.Context, network, addr string) (net.Conn, error) {
-				c, err := dial(ctx, network, addr)
-				return watchedConn{c, func() {
-					if writes++; writes == i+1 {
-						deleteTopic(t, b, topic)
-					}
-				}}, err
-			}
+			beforeRequest(t, a, i, func() { deleteTopic(t, b, topic) })
 			if lost := lossAfter(t, a); !strings.HasSuffix(lost, "was deleted") {
 				t.Errorf("the next owner finds %q", lost)
 			}

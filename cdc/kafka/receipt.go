@@ -44,15 +44,15 @@ func (cl *cluster) hasLost(ctx context.Context, at place, r sinkReceipt, m *chan
 	c := batchReader{cluster: cl, topic: at.topic, partition: at.partition, offset: r.next - 1, bytes: 1, meter: m}
 	c.vet = refuseMissing
 	defer c.close()
-	found, err := c.batch(ctx)
-	switch {
-	case err != nil && !errors.Is(err, errOffset):
-		return false, err
-	case found:
-		return c.info.offset < r.next && c.info.producer.hash() != r.batch, nil
+	// The end comes first. Other writers may fill the lost offsets at any time, and then only the fetch shows the loss.
+	if end, err := c.end(ctx); err != nil || end < r.next {
+		return err == nil, err
 	}
-	end, err := c.end(ctx)
-	return end < r.next, err
+	found, err := c.batch(ctx)
+	if err != nil && !errors.Is(err, errOffset) {
+		return false, err
+	}
+	return found && c.info.offset < r.next && c.info.producer.hash() != r.batch, nil
 }
 
 // refuseMissing fails with errNoTopic instead of waiting for a topic that all brokers should know.
