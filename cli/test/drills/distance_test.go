@@ -1,12 +1,16 @@
 package drills
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/zankv/zankv/cli/internal/client"
+	"github.com/zankv/zankv/cli/internal/repair/contents"
 )
 
 // On the virtual clock only distance and timers take time, so the time of a diff counts its round trips.
@@ -35,6 +39,32 @@ func TestDistantDiff(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Each partition has a watermark of its own. A diff must learn the highest at once, and not one with each repetition.
+func TestHighestWatermarkIsNamed(t *testing.T) {
+	play(t, 1, setup{delay: farAway, partitions: [2]int{40, 40}}, func(d *drill) {
+		d.divergeLists(200)
+		peer := client.Dial([]string{d.primary.GRPC})
+		defer peer.Close()
+		side := sure(contents.Open(d.ctx, peer, "default"))(d)
+		var keys [][]byte
+		for i := range 200 {
+			keys = append(keys, fmt.Append(nil, "cart:", i))
+		}
+		for name, call := range map[string]func(contents.Scope) error{
+			"digests": func(of contents.Scope) error { _, _, err := side.Digests(d.ctx, of, 1, 1); return err },
+			"states":  func(of contents.Scope) error { _, err := side.States(d.ctx, of, keys, 0); return err },
+		} {
+			for range 10 {
+				if passed, ok := errors.AsType[*contents.WatermarkError](call(contents.Scope{})); !ok {
+					d.Fatalf("%s: no partition has a watermark", name)
+				} else if err := call(contents.Scope{Watermark: passed.Own}); err != nil {
+					d.Fatalf("%s after %d: %v", name, passed.Own, err)
+				}
+			}
+		}
+	})
 }
 
 // A round trip for each key would make thousands.

@@ -2,6 +2,7 @@ package contents
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -106,9 +107,6 @@ func (l *Live) at(ctx context.Context, number uint32, do func(context.Context, c
 		return failure.New(failure.NotSupported, "upgrade all nodes of that cluster first: deployments/manual/upgrading.md",
 			"the leader of %s-%d in cluster %s runs a version that can't compare contents", l.Namespace, number, l.cluster)
 	}
-	if _, ok := errors.AsType[*WatermarkError](err); ok {
-		return err
-	}
 	return client.Wrong(fmt.Sprintf("reading %s-%d of cluster %s", l.Namespace, number, l.cluster), err)
 }
 
@@ -116,11 +114,23 @@ func (l *Live) scope(of *Scope, number uint32) *comparepb.Scope {
 	return &comparepb.Scope{Namespace: l.Namespace, Partition: number, From: of.From, To: of.To, Watermark: of.Watermark, Wall: of.Wall, Content: of.Content}
 }
 
-// count adds an answer to Read, and checks that its partition still has the tombstones in question.
-func (l *Live) count(m proto.Message, own int64, of *Scope) error {
-	l.read.Add(int64(proto.Size(m)))
-	if own > of.Watermark {
-		return &WatermarkError{Own: own}
+// watermarks keeps the highest of the partitions' watermarks. The first one that is too high must not end a call:
+// its repetition would fail at the next higher one, and so on.
+type watermarks struct {
+	sync.Mutex
+	highest int64
+}
+
+func (w *watermarks) add(own int64) {
+	w.Lock()
+	defer w.Unlock()
+	w.highest = max(w.highest, own)
+}
+
+// check returns a WatermarkError unless all partitions still have the tombstones in question.
+func (w *watermarks) check(of *Scope) error {
+	if w.highest > of.Watermark {
+		return &WatermarkError{Own: w.highest}
 	}
 	return nil
 }
@@ -166,15 +176,14 @@ func (l *least) add(key []byte) {
 // Digests implements Side.
 func (l *Live) Digests(ctx context.Context, of Scope, buckets, count uint32) ([]store.Sum, []byte, error) {
 	var mu sync.Mutex
-	sums, first := make([]store.Sum, buckets), least{}
+	sums, first, marks := make([]store.Sum, buckets), least{}, watermarks{}
 	err := l.each(ctx, func(ctx context.Context, c comparepb.CompareClient, number uint32) error {
 		resp, err := c.Digests(ctx, &comparepb.DigestsRequest{Scope: l.scope(&of, number), Buckets: buckets, Ahead: count})
 		if err != nil {
 			return err
 		}
-		if err := l.count(resp, resp.Watermark, &of); err != nil {
-			return err
-		}
+		l.read.Add(int64(proto.Size(resp)))
+		marks.add(resp.Watermark)
 		if len(resp.Digests) != int(buckets)*sumSize {
 			return ErrSum
 		}
@@ -186,7 +195,7 @@ func (l *Live) Digests(ctx context.Context, of Scope, buckets, count uint32) ([]
 		}
 		return nil
 	})
-	return sums, first.key, err
+	return sums, first.key, cmp.Or(err, marks.check(&of))
 }
 
 // sumSize is the size of a digest in an answer.
@@ -245,10 +254,13 @@ func receive[T any, M interface {
 
 // States implements Side.
 func (l *Live) States(ctx context.Context, of Scope, keys [][]byte, preview uint32) ([]State, error) {
-	states := make([]State, len(keys))
-	return states, l.byPartition(ctx, len(keys), func(i int) []byte { return keys[i] }, func(ctx context.Context, number uint32, indexes []int) error {
-		return l.states(ctx, &of, number, keys, indexes, preview, states)
+	states, marks := make([]State, len(keys)), watermarks{}
+	err := l.byPartition(ctx, len(keys), func(i int) []byte { return keys[i] }, func(ctx context.Context, number uint32, indexes []int) error {
+		own, err := l.states(ctx, &of, number, keys, indexes, preview, states)
+		marks.add(own)
+		return err
 	})
+	return states, cmp.Or(err, marks.check(&of))
 }
 
 // byPartition divides n requests by the partition of their keys, and calls do with the indexes of at
@@ -273,20 +285,19 @@ func (l *Live) byPartition(ctx context.Context, n int, key func(int) []byte, do 
 	return group.Wait()
 }
 
-// states reads the keys with these indexes, which belong to one partition.
-func (l *Live) states(ctx context.Context, of *Scope, number uint32, keys [][]byte, indexes []int, preview uint32, into []State) error {
+// states reads the keys with these indexes, which belong to one partition. It returns that one's watermark.
+func (l *Live) states(ctx context.Context, of *Scope, number uint32, keys [][]byte, indexes []int, preview uint32, into []State) (watermark int64, err error) {
 	req := &comparepb.StatesRequest{Scope: l.scope(of, number), Preview: preview}
 	for _, i := range indexes {
 		req.Keys = append(req.Keys, keys[i])
 	}
-	return l.at(ctx, number, func(ctx context.Context, c comparepb.CompareClient, _ uint32) error {
+	err = l.at(ctx, number, func(ctx context.Context, c comparepb.CompareClient, _ uint32) error {
 		resp, err := c.States(ctx, req)
 		if err != nil {
 			return err
 		}
-		if err := l.count(resp, resp.Watermark, of); err != nil {
-			return err
-		}
+		l.read.Add(int64(proto.Size(resp)))
+		watermark = resp.Watermark
 		if len(resp.States) != len(indexes) {
 			return ErrSum
 		}
@@ -298,6 +309,7 @@ func (l *Live) states(ctx context.Context, of *Scope, number uint32, keys [][]by
 		}
 		return nil
 	})
+	return watermark, err
 }
 
 func stateOf(s *comparepb.State) State {
